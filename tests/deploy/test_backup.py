@@ -43,8 +43,9 @@ def test_restored_service_continues(tmp_path: Path) -> None:
             (old.root / "etc/evenkeel/specs/workers.yaml").unlink()
             service.end(signal.SIGTERM)
         old.run(stop)
+        earlier = set((old.root / "var/backups").iterdir())
         old.run(back_up)
-        newest = max((old.root / "var/backups").iterdir())
+        (newest,) = set((old.root / "var/backups").iterdir()) - earlier
         shutil.copytree(newest, new.root / "var/backups/evenkeel")
         new.run(restore)
         specs = {one.name for one in (new.root / "etc/evenkeel/specs").iterdir()}
@@ -55,3 +56,14 @@ def test_restored_service_continues(tmp_path: Path) -> None:
             assert service.event("pass", fleet="web", creates=2)
     trail = verify_trail(new.root / "var/lib/evenkeel/audit.jsonl")
     assert trail.breaks == ()
+
+
+def test_backups_in_the_same_second(tmp_path: Path) -> None:
+    """Two backups at the same time get two directories, which only their owner can read."""
+    system = installed(tmp_path / "host")
+    (system.root / "var/lib/evenkeel").mkdir(parents=True, exist_ok=True)
+    (back_up,) = blocks(PAGE, "Back up")
+    for _ in range(2):
+        system.run("date() { echo 20260101-000000; }\n" + back_up)
+    modes = [one.stat().st_mode & 0o777 for one in (system.root / "var/backups").iterdir()]
+    assert modes == [0o700, 0o700]
