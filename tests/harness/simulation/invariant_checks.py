@@ -16,6 +16,7 @@ from providers.simulated.model.lifecycle import Phase
 from tests.harness.simulation.ground_truth import GroundTruth
 from tests.harness.simulation.invariants import (
     authorization,
+    backoff,
     commits,
     convergence,
     deletions,
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+LARGE_FLEET = 30
+
 
 class InvariantChecker(GroundTruth):
     """Checks all changes and reports of one run."""
@@ -46,6 +49,7 @@ class InvariantChecker(GroundTruth):
     def __init__(self, world: World) -> None:
         super().__init__(world)
         self.last_write = 0.0
+        self._failed_creations = backoff.FailedCreations(self)
 
     def observation_arrived(
         self, process: Process, ref: ScaleSetRef, names: Sequence[str] | None
@@ -107,6 +111,7 @@ class InvariantChecker(GroundTruth):
         at: float,
     ) -> None:
         """A process has received an observation, which was made at the time ``at``."""
+        self._failed_creations.observed(process, ref, found)
         view = self.view(process, ref)
         for name in [one.name for one in self.members(ref)] if names is None else names:
             if self.ignored_deletions.get(name.lower()) is process:
@@ -155,6 +160,7 @@ class InvariantChecker(GroundTruth):
         authorization.no_double_claims(self, change)
         authorization.no_older_revision(self, change)
         deletions.no_creation_while_absent(self, change)
+        self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
             sent = self.creations_sent.setdefault(change.ref.id, [])
             sent.append((self.world.now, self.wanted(change.intent.fleet)))
@@ -185,6 +191,8 @@ class InvariantChecker(GroundTruth):
             by_name.no_surplus_members(self, change)
             by_name.no_reused_names(self, change)
             self.created.add(change.names[0].lower())
+            if len(before) + 1 >= LARGE_FLEET:
+                self.world.record.sometimes[f"runs with {LARGE_FLEET} or more VMs in a fleet"] = 1
         if change.verb == "operate":
             self.note_new_pool(change)
         if change.deletes:
