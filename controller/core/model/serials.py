@@ -171,10 +171,15 @@ def format_ranges(numbers: Iterable[int], limit: int) -> str:
 def note_answers(memory: Memory, reserved: Iterable[str], unanswered: Collection[str]) -> Memory:
     """Remember for which open numbers no request is on its way.
 
-    These are the ones that were just ``reserved`` or remembered before, except those that are ``unanswered``.
+    These are the ones that were just ``reserved`` or remembered before, except those that are ``unanswered``. An unanswered
+    request may still arrive, so it no longer matters that an earlier VM had its name.
     """
     known = dict.fromkeys((*memory.answered_creates, *reserved))
-    return replace(memory, answered_creates=tuple(name for name in known if name not in unanswered))
+    return replace(
+        memory,
+        answered_creates=tuple(name for name in known if name not in unanswered),
+        created=tuple(name for name in memory.created if name not in unanswered),
+    )
 
 
 def _latest_arrival(sent: datetime | None, observed: Observed, now: datetime) -> datetime | None:

@@ -437,6 +437,13 @@ def test_seen_serials_come_last() -> None:
     assert [step.instance for step in later.creates] == ["web-000004"]
 
 
+def test_unanswered_serial_comes_first() -> None:
+    """A number whose VM existed once, and that was requested again without an answer, is repeated before others."""
+    seen = observed_with(1, 3, floor=1, following=5)
+    memory = serials.note_answers(Memory(created=("web-000002",)), (), {"web-000002"})
+    assert [step.instance for step in plan(a_fleet(3), seen, memory, NOW).creates] == ["web-000002"]
+
+
 def test_old_open_numbers_are_recorded_again() -> None:
     """Before a process requests numbers that were reserved long ago, the tag is written, so that a successor tries them first."""
     seen = observed_with(1, 3, floor=1, following=5)
