@@ -22,6 +22,7 @@ from tests.harness.simulation.bugs import (
     request_rates,
     serving_vms,
     spec_acceptance,
+    wrong_assumptions,
 )
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
 from tests.harness.simulation.options import draw
@@ -38,6 +39,7 @@ BUGS: Mapping[str, Bug] = {
     **reporting.BUGS,
     **azure_adapter.BUGS,
     **serving_vms.BUGS,
+    **wrong_assumptions.BUGS,
 }
 """All bugs by name. planted.tsv has the number of seeds that each needed."""
 

@@ -7,6 +7,7 @@ import inspect
 import pytest
 
 from controller.core.scale import deletion_check
+from tests.harness.simulation.bugs import wrong_assumptions
 from tests.harness.simulation.planted import BUGS, hunt, planted
 from tests.harness.simulation.planted_table import TABLE, found_in, rows_of, with_rows
 from tests.harness.thorough import one_in
@@ -45,9 +46,9 @@ FOUND_BY = {
     "ready-before-running": 0,
     "freeze-not-reported": 4,
     "task-leak": 0,
+    **dict.fromkeys(wrong_assumptions.BUGS, 0),
 }
-"""not caught => 1 not found"""
-
+"""The seed that found each bug last."""
 
 SEEDS_TRIED = 40
 """Changes of the controller change which seeds find a bug. One of this many finds each of these."""
