@@ -74,6 +74,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         context, draft, staying, partial(plan_assembly.needed_approval, context)
     )
     failed_instances.end_holds(context, draft)
+    adoption.remove_surplus_tags(context, draft)
     pool_changes.tag_members(context, draft)
     pool_changes.remove_members(
         context,

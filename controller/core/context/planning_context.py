@@ -105,6 +105,12 @@ class PlanningContext:
         """Whether a VM counts towards the size of the fleet: it is no failed or evicted VM that is certainly off."""
         return not is_surely_off(member.instance, self.now)
 
+    def surplus(self) -> Counter[str]:
+        """Count the VMs that each pool has beyond its replicas, by pool name."""
+        members = (*self.by_phase.staying, *self.by_phase.failed)
+        present = Counter(self.pools[one.name].name for one in members if self.counts(one))
+        return present - Counter({pool.name: pool.replicas for pool in self.fleet.pools})
+
     def members_of(self, pool: Pool, members: Iterable[Member]) -> tuple[Member, ...]:
         """Return the VMs that belong to a pool."""
         return tuple(member for member in members if self.pools.get(member.name) is pool)

@@ -6,9 +6,13 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.snapshots import is_copy
 from controller.core.model.steps import Reason, Tag
-from controller.core.model.tags import SERIAL, adoption_tags
+from controller.core.model.tags import FLEET, SERIAL, SURPLUS, adoption_tags
+from controller.core.protection.locks import read_only_lock
 
 if TYPE_CHECKING:
+    from collections import Counter
+
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Step
@@ -16,10 +20,13 @@ if TYPE_CHECKING:
 
 def adopt(context: PlanningContext, steps: list[Step]) -> None:
     """Add a step for each VM to adopt."""
+    if not context.adopting:
+        return
+    too_many = context.surplus()
     steps += [
         Tag(
             instance=member.name,
-            tags=_tags(context, member),
+            tags=_tags(context, member, too_many),
             reason=Reason.ADOPT,
             why="named in spec.adopt; this fleet manages it from now on",
         )
@@ -27,10 +34,27 @@ def adopt(context: PlanningContext, steps: list[Step]) -> None:
     ]
 
 
+def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add a step for each VM that was adopted into a full pool, once the pool no longer has too many VMs."""
+    tagged = [one for one in context.by_phase.staying if one.owned and SURPLUS in one.instance.tags]
+    if not tagged:
+        return
+    too_many, ref = context.surplus(), context.fleet.ref
+    why = "spec.replicas has room for it now"
+    draft.steps += [
+        Tag(member.name, {SURPLUS: None}, Reason.ADOPT, why)
+        for member in tagged
+        if not too_many[context.pools[member.name].name]
+        and member not in draft.deleted
+        and read_only_lock(ref.instance_id(member.name), context.observed.locks) is None
+    ]
+
+
 def surplus(context: PlanningContext) -> int:
     """Return how many VMs are too many only because the spec adopts others without raising ``replicas``.
 
-    While the names are in ``spec.adopt``, nothing shows whether a person meant to replace VMs by the adopted ones.
+    While the names are in ``spec.adopt``, nothing shows whether a person meant to replace VMs by the adopted ones. VMs
+    that were adopted into a full pool have a tag, so that undoing the edit does not look like a scale-in.
     """
     if context.fleet.absent:
         return 0
@@ -38,13 +62,17 @@ def surplus(context: PlanningContext) -> int:
     total = 0
     for pool in context.fleet.pools:
         members = context.members_of(pool, context.by_phase.live)
-        adopted = sum(member.name.lower() in named for member in members)
+        adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
         total += max(0, min(adopted, len(members) - pool.replicas))
     return total
 
 
-def _tags(context: PlanningContext, member: Member) -> dict[str, str | None]:
-    """The tags of an adopted VM. One that Evenkeel created, and whose scale set was moved, is a member as before."""
-    fleet, pool = context.fleet, context.pools[member.name]
-    was_created = SERIAL in member.instance.tags and not is_copy(member.instance)
-    return adoption_tags(fleet, pool, None if was_created else member.name)
+def _tags(
+    context: PlanningContext, member: Member, too_many: Counter[str]
+) -> dict[str, str | None]:
+    """The tags of an adopted VM. One that this fleet created, and whose scale set was moved, is a member as before."""
+    fleet, pool, own = context.fleet, context.pools[member.name], member.instance.tags
+    is_of_fleet = own.get(FLEET, fleet.name) == fleet.name
+    was_created = SERIAL in own and is_of_fleet and not is_copy(member.instance)
+    found = adoption_tags(fleet, pool, None if was_created else member.name)
+    return found | {SURPLUS: "true"} if too_many[pool.name] else found

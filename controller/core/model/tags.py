@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import MAXYEAR, UTC, datetime, timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
@@ -41,6 +41,7 @@ REQUESTED = "evenkeel-requested"
 SCARCITY = "evenkeel-scarcity"
 TOMBSTONE = "evenkeel-tombstone"
 ADOPTED = "evenkeel-adopted"
+SURPLUS = "evenkeel-surplus"
 SET_UP = "evenkeel-set-up"
 APPROVED = "evenkeel-approved"
 SCALED_IN = "evenkeel-scaled-in"
@@ -150,6 +151,9 @@ def parse_hold(value: str | None) -> Hold | None:
         reasons.append(f"its end time {end!r} is invalid")
     if not value.strip():
         reasons = ["the tag is empty"]
+    if until is not None and until.year == MAXYEAR:
+        # It means "for ever", and calculations with it would overflow.
+        until = None
     reason = "; ".join(one for one in reasons if one)
     return Hold(owner=fields.get("owner") or "unknown", reason=reason, until=until)
 
@@ -162,7 +166,7 @@ def _parse_end(text: str | None) -> datetime | None:
         return None
     moment = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
     is_date = len(text or "") == len("2026-11-21")
-    return moment + timedelta(days=1) if is_date else moment
+    return moment + timedelta(days=1) if is_date and moment.year < MAXYEAR else moment
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,18 +29,26 @@ _SHOWN = 3
 def find_unclaimed(
     fleet: Fleet, observed: Observed, serials: OpenSerials, now: datetime
 ) -> tuple[Member, ...]:
-    """Return the VMs without our owner tag whose names have a serial number that the scale set has given out."""
+    """Return the VMs without our owner tag that the fleet once adopted, or whose serial number it has given out."""
     set_tags = observed.scale_set.tags if observed.scale_set else {}
-    names = "|".join(re.escape(name) for name in {fleet.name, set_tags.get(tags.FLEET, fleet.name)})
+    fleet_names = {fleet.name, set_tags.get(tags.FLEET, fleet.name)}
+    names = "|".join(re.escape(name) for name in fleet_names)
     pattern = re.compile(rf"(?:{names})-(\d{{6,9}})", re.IGNORECASE)
     adopted = {name.lower() for name in fleet.adopt}
+
+    def was_member(member: Member) -> bool:
+        own = member.instance.tags
+        if tags.ADOPTED in own and own.get(tags.FLEET) in fleet_names:
+            return True
+        found = pattern.fullmatch(member.name)
+        return found is not None and int(found[1]) < serials.serials.next
+
     return tuple(
         member
         for member in observed.members
         if not member.owned
         and member.name.lower() not in adopted
-        and (found := pattern.fullmatch(member.name))
-        and int(found[1]) < serials.serials.next
+        and was_member(member)
         and not is_copy(member.instance)
         and not tags.is_released(member.instance.tags)
         and classify(member.instance, now) is not Phase.DELETING

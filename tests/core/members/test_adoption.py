@@ -8,9 +8,9 @@ import pytest
 
 from controller.core import guard
 from controller.core.model import tags
-from controller.core.model.observed import Memory
+from controller.core.model.observed import Member, Memory
 from controller.core.model.snapshots import read_member
-from controller.core.model.steps import Blocked, Prevented, Reason, Tag
+from controller.core.model.steps import Blocked, Plan, Prevented, Reason, Tag
 from controller.core.plan import plan
 from controller.core.scale import batches
 from controller.spec.values import SizeChoice
@@ -181,3 +181,35 @@ def test_copy_costs_no_member() -> None:
 def test_owner_tag_decides(found: dict[str, str], managed: bool) -> None:
     """Only the owner tag decides whether a VM is managed. It does not depend on the case of names."""
     assert read_member(REF, an_instance(tags=found)).owned == managed
+
+
+def after_tags(member: Member, made: Plan) -> Member:
+    (step,) = [one for one in made.steps if isinstance(one, Tag)]
+    found = {name: value for name, value in {**member.instance.tags, **step.tags}.items() if value}
+    return read_member(REF, replace(member.instance, tags=found))
+
+
+def test_undone_adoption_deletes_nothing_without_approval() -> None:
+    """If ``replicas`` had no room for an adopted VM, removing its name from ``adopt`` does not approve a deletion."""
+    own = members_in({"1": 1, "2": 1, "3": 1})
+    first = plan(a_fleet(3, adopt=("legacy-1",)), observed([*own, UNMANAGED]), Memory(), NOW)
+    undone = plan(a_fleet(3), observed([*own, after_tags(UNMANAGED, first)]), Memory(), NOW)
+    assert batches.delete_batch(a_fleet(3), undone) == ()
+    assert undone.approval == first.approval
+
+
+def test_adopted_vm_is_ordinary_once_it_had_room() -> None:
+    """After ``replicas`` was raised for an adopted VM, a later scale-in needs no approval."""
+    own, adopted = members_in({"1": 1, "2": 1, "3": 1}), UNMANAGED
+    for fleet in (a_fleet(3, adopt=("legacy-1",)), a_fleet(4)):
+        adopted = after_tags(adopted, plan(fleet, observed([*own, adopted]), Memory(), NOW))
+    made = plan(a_fleet(3), observed([*own, adopted]), Memory(), NOW)
+    assert (len(made.victims), made.approval) == (1, None)
+
+
+def test_vm_of_another_fleet_counts_as_adopted() -> None:
+    """A VM that Evenkeel created for another fleet is protected like any adopted VM."""
+    found = {tags.OWNER: "ek-db", tags.FLEET: "db", tags.SERIAL: "3", tags.TEMPLATE: "v1:db"}
+    other = read_member(REF, an_instance(name="db-000003", tags=found))
+    made = plan(a_fleet(1, adopt=("db-000003",)), observed([other]), Memory(), NOW)
+    assert after_tags(other, made).adopted

@@ -88,3 +88,11 @@ def test_each_pool_counts_its_own() -> None:
     lost = replace(a_member(1, owned=False), pool="b", fingerprint=None)
     made = plan(a_fleet(pools=pools), observed([lost]), Memory(), NOW)
     assert [one.pool for one in made.creates] == ["a"]
+
+
+@pytest.mark.parametrize(("name", "created"), [("db1", 0), ("copy-of-db1", 1)])
+def test_adopted_vm_of_moved_scale_set_is_not_doubled(name: str, created: int) -> None:
+    """After a move of the scale set, no VM is created in place of one that was adopted. A copy of it does not count."""
+    found = {tags.OWNER: "ek-before-the-move", tags.FLEET: "web", tags.ADOPTED: "db1"}
+    moved = a_member(name=name, owned=False, tags=found)
+    assert len(plan(a_fleet(1), observed([moved]), Memory(), NOW).creates) == created

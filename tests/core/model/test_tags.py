@@ -155,3 +155,11 @@ def test_tags_are_read_back() -> None:
 def test_owner_tag_is_stable(ref: ScaleSetRef) -> None:
     """The owner tag is the same in all versions and does not depend on the case of names."""
     assert tags.owner_mark(ref) == "ek-7b97d6eeac96cc62"
+
+
+@pytest.mark.parametrize("end", ["9999-12-31", "9999-12-31T23:59:59-08:00"])
+def test_hold_until_the_last_date_has_no_end(end: str) -> None:
+    """A hold until the year 9999 is valid and never ends."""
+    hold = tags.parse_hold(f"owner=ana;until={end};reason=archive")
+    assert hold is not None
+    assert (hold.until, hold.reason) == (None, "archive")
