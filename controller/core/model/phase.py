@@ -27,6 +27,12 @@ Azure stops provisioning after 20 minutes at most. An older VM may have run, and
 CREATION_TIMEOUT = timedelta(minutes=30)
 """A creation that takes longer has failed: Azure gives the guest 20 minutes, and allocating a host takes less."""
 
+MAX_DOUBTFUL_CREATION_AGE = timedelta(days=15)
+"""An older VM has run, even if Azure shows its creation as failed or unfinished: otherwise it would have been replaced.
+
+That is time for two weekly runs.
+"""
+
 
 class Answer(StrEnum):
     """The answer to a question about a VM, as far as Azure's report gives one."""
@@ -121,7 +127,8 @@ def ever_ran(instance: Instance, now: datetime) -> Answer:
         return Answer.NO
     if instance.power_state is not PowerState.UNKNOWN:
         return Answer.NO if is_young else Answer.YES
-    return Answer.UNKNOWN if creation_failed or instance.created_at is None else Answer.YES
+    is_doubtful = creation_failed and not _is_long_kept(instance, now)
+    return Answer.UNKNOWN if is_doubtful or instance.created_at is None else Answer.YES
 
 
 def surely_never_ran(instance: Instance, now: datetime) -> bool:
@@ -171,10 +178,16 @@ def _is_evicted(instance: Instance) -> bool:
 
 
 def _is_hung(instance: Instance, now: datetime) -> bool:
-    """Whether a creation exceeds its timeout. VMs that run, or whose age is unknown, never count as hung."""
+    """Whether a creation exceeds its timeout. VMs that run or have run, or whose age is unknown, never count as hung."""
     created = instance.created_at
     too_long = created is not None and now - created > CREATION_TIMEOUT
-    return too_long and instance.power_state is not PowerState.RUNNING
+    has_run = instance.power_state is PowerState.RUNNING or _is_long_kept(instance, now)
+    return too_long and not has_run
+
+
+def _is_long_kept(instance: Instance, now: datetime) -> bool:
+    created = instance.created_at
+    return created is not None and now - created > MAX_DOUBTFUL_CREATION_AGE
 
 
 def _failed_phase(instance: Instance, now: datetime) -> Phase:

@@ -222,3 +222,19 @@ def test_which_failed_vms_have_run(
     assert ever_ran(found, NOW) is answer
     is_young = age is not None and age <= MAX_FAILED_CREATION_AGE
     assert surely_never_ran(found, NOW) is (is_young and answer is Answer.NO)
+
+
+@pytest.mark.parametrize("state", [FAILED, ProvisioningState.CREATING])
+@pytest.mark.parametrize(("days", "is_replaced"), [(7, True), (365, False)])
+def test_long_kept_vm_is_no_failed_creation(
+    state: ProvisioningState, days: int, *, is_replaced: bool
+) -> None:
+    """A VM whose creation never succeeded for Azure, but that was kept for long, survives a missing power state."""
+    created = NOW - days * DAY
+    found = an_instance(
+        provisioning_state=state,
+        power_state=PowerState.UNKNOWN,
+        created_at=created,
+        failure=Failure("InternalOperationError", "", at=created) if state is FAILED else None,
+    )
+    assert (classify(found, NOW) in FAILED_OR_EVICTED) is is_replaced
