@@ -14,12 +14,12 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import Answer, depends_on_unknown_power
+from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
 from controller.core.model.steps import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -44,6 +44,7 @@ class Availability:
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
         unseen: VMs without a power state. They may be off, so they do not count, but may serve, so they are not deleted.
+        starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
     """
 
     serving: Mapping[str, Answer]
@@ -53,6 +54,7 @@ class Availability:
     unanswered: frozenset[str] = frozenset()
     with_unanswered: Mapping[tuple[str | None, Answer], int] = field(default_factory=dict)
     unseen: frozenset[str] = frozenset()
+    starting: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
     def blocker(self, member: Member) -> DeletionBlocker | None:
         """Why a VM is kept for availability; None if it may be deleted."""
@@ -60,6 +62,8 @@ class Availability:
         is_unseen = member.name in self.unseen
         for pool, answer in self._all_counts(member.name):
             present, desired = counted.get((pool, answer), 0), self.desired[pool]
+            if self.starting and pool is None and answer is Answer.UNKNOWN:
+                present -= self._starting_elsewhere(member.name)
             # A VM that does not count itself needs one other less.
             if present + is_unseen <= desired:
                 words = _words(pool, answer, present, desired)
@@ -73,7 +77,15 @@ class Availability:
         if member.name in self.unanswered:
             return replace(self, with_unanswered=every)
         present = {key: n - lost[key] for key, n in self.present.items()}
-        return replace(self, present=present, with_unanswered=every)
+        starting = {pool: names - {member.name} for pool, names in self.starting.items()}
+        return replace(self, present=present, with_unanswered=every, starting=starting)
+
+    def _starting_elsewhere(self, name: str) -> int:
+        """Count the starting VMs of other pools, unless this VM is starting, too."""
+        own = self.pools[name]
+        if name in self.starting.get(own, ()):
+            return 0
+        return sum(len(names) for pool, names in self.starting.items() if pool != own)
 
     def counts(self, name: str) -> Iterator[tuple[str | None, Answer]]:
         """Yield the counts that include a VM: those of its pool and of the fleet."""
@@ -106,7 +118,18 @@ def count_serving(
     every = Counter(key for name in serving for key in empty.counts(name))
     leaving = Counter(key for name in unanswered & serving.keys() for key in empty.counts(name))
     present = {key: number - leaving[key] for key, number in every.items()}
-    return replace(empty, present=present, with_unanswered=every)
+    counted = (one for one in members if one.name not in unseen and one.name not in unanswered)
+    starting = _starting(context, counted) if len(context.fleet.pools) > 1 else {}
+    return replace(empty, present=present, with_unanswered=every, starting=starting)
+
+
+def _starting(context: PlanningContext, members: Iterable[Member]) -> dict[str, frozenset[str]]:
+    found: dict[str, list[str]] = {}
+    for one in members:
+        may_serve = context.serving[one.name] is Answer.UNKNOWN
+        if may_serve and classify(one.instance, context.now) is Phase.RUNNING:
+            found.setdefault(context.pools[one.name].name, []).append(one.name)
+    return {pool: frozenset(names) for pool, names in found.items()}
 
 
 def _words(pool: str | None, answer: Answer, present: int, wanted: int) -> str:

@@ -199,3 +199,21 @@ def test_vm_without_power_state_replaces_none(seen: int) -> None:
     members = [a_member(n, str(n % 3 + 1), **({} if n <= seen else unseen)) for n in range(1, 10)]
     made = plan(a_fleet(8), observed(members), Memory(), NOW)
     assert len(made.victims) == (seen == 9)
+
+
+@pytest.mark.parametrize(
+    "blue",
+    [
+        {"extensions": (Extension("monitor", ProvisioningState.FAILED),)},
+        {"power_state": PowerState.UNKNOWN},
+    ],
+)
+@pytest.mark.parametrize(("health", "deleted"), [(Health.INITIALIZING, 0), (Health.HEALTHY, 3)])
+def test_starting_pool_does_not_replace_vms_that_may_serve(
+    blue: dict[str, Any], health: Health, deleted: int
+) -> None:
+    """VMs that probably serve are kept while those of the pool that replaces them are still starting."""
+    fleet = a_fleet(pools=(a_pool(0, name="blue"), a_pool(3, name="green")))
+    old = [replace(one, pool="blue") for one in members_in({"1": 3}, **blue)]
+    new = [replace(one, pool="green") for one in members_in({"1": 3}, first=4, health=health)]
+    assert len(plan(fleet, observed([*old, *new]), Memory(), NOW).victims) == deleted
