@@ -74,6 +74,9 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
             _set_tags(context),
             context.now,
             complete=not (draft.deleted or context.by_phase.deleting),
+            unfinished=approvals.is_unfinished(
+                context, approvals.parse(_set_tags(context).get(APPROVED))
+            ),
         ),
         scaled_in=large_removal.new_tag_value(
             context.observed, approval, context.now, deleted=_requested_deletions(draft)

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.spec.values import Fleet
 
 VALID_FOR = timedelta(days=1)
@@ -185,6 +186,15 @@ def is_given(fleet: Fleet, used: UsedApprovals, now: datetime) -> bool:
     return any(_approval(fleet, cause, "", used, now).given for cause in _DELETIONS)
 
 
+def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
+    """Whether the deletion under the approval in use is still wanted and has VMs left, even if none can be deleted now."""
+    fleet, in_use = context.fleet, used.in_use(context.now)
+    if not in_use:
+        return False
+    is_wanted = _approval(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
+    return is_wanted and bool(context.by_phase.live if fleet.absent else context.surplus())
+
+
 def _approval(fleet: Fleet, cause: Cause, why: str, used: UsedApprovals, now: datetime) -> Approval:
     # Specs may have a token of version 0.1.0, which is that of their text.
     of_text = approval_token(fleet) if used.accepts_token_of_text else ""
@@ -202,17 +212,22 @@ def _approval(fleet: Fleet, cause: Cause, why: str, used: UsedApprovals, now: da
 
 
 def new_tag_value(
-    needed: Approval | None, tags: Mapping[str, str], now: datetime, *, complete: bool
+    needed: Approval | None,
+    tags: Mapping[str, str],
+    now: datetime,
+    *,
+    complete: bool,
+    unfinished: bool = False,
 ) -> str:
     """Return the new value of the tag ``evenkeel-approved``; empty if it stays as it is.
 
-    ``complete``: no VM is to be deleted or being deleted. Then the approval in use ends, unless it is still needed, and
-    a new one is not used up yet.
+    ``complete``: no VM is to be deleted or being deleted. Then the approval in use ends, unless it is still needed or its
+    deletion is ``unfinished``, and a new one is not used up yet.
     """
     used = parse(tags.get(APPROVED))
     is_given = needed is not None and needed.given
     if complete and not is_given:
-        return format_used(replace(used, since=None)) if used.since else ""
+        return format_used(replace(used, since=None)) if used.since and not unfinished else ""
     if complete or needed is None or not is_given or needed.token == used.in_use(now):
         return ""
     return format_used(UsedApprovals(used.count + 1, (needed.token, *used.tokens), now))

@@ -211,3 +211,14 @@ def test_pools_count_together() -> None:
     made = plan(a_fleet(pools=pools), observed(members), Memory(), NOW)
     assert made.approval is not None
     assert made.approval.why.startswith("12 of 14 VMs")
+
+
+@pytest.mark.parametrize(("replicas", "ends"), [(5, False), (6, True)])
+def test_approval_continues_while_its_deletion_waits(replicas: int, *, ends: bool) -> None:
+    """A pass in which no VM can be deleted ends an approval only if the spec has other numbers by then."""
+    used = UsedApprovals(1, (approvals.deletion_token(a_fleet(5)),), NOW)
+    seen = observed(members_in({"1": 30}), locks=None)
+    assert seen.scale_set is not None
+    scale_set = replace(seen.scale_set, tags={tags.APPROVED: approvals.format_used(used)})
+    made = plan(a_fleet(replicas), replace(seen, scale_set=scale_set), Memory(), NOW)
+    assert bool(made.approved) is ends
