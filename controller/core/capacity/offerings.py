@@ -72,13 +72,15 @@ class QuotaBudget:
 class PoolOfferings:
     """The available sizes of one pool, by zone and priority. ``zone`` can be a fault domain (``Topology.place_of``).
 
-    ``trials`` has the zone and priority in which each half-open refusal is tried. Elsewhere it still applies.
+    ``trials`` has the zone and priority in which each half-open refusal is tried. Elsewhere it still applies. With
+    ``spent``, sizes for which this budget has no quota left are unavailable.
     """
 
     pool: Pool
     catalog: Catalog | None
     memory: Memory
     trials: Mapping[UnavailableOffering, tuple[str | None, Priority]] = field(default_factory=dict)
+    spent: QuotaBudget | None = None
 
     @property
     def ranked(self) -> tuple[SizeChoice, ...]:
@@ -86,7 +88,7 @@ class PoolOfferings:
         return tuple(sorted(self.pool.sizes, key=lambda choice: choice.rank))
 
     def available(self, zone: str | None, priority: Priority) -> tuple[SizeChoice, ...]:
-        """Return the available sizes by rank, without regard to quota."""
+        """Return the available sizes by rank. Quotas count only if they are ``spent``."""
         return tuple(
             choice for choice in self.ranked if self.refusal(choice, zone, priority) is None
         )
@@ -98,6 +100,8 @@ class PoolOfferings:
             reason = _not_offered(facts, unavailable_offerings.zone_in(zone), priority)
             if reason:
                 return Blocked(Prevented.NOT_OFFERED, f"{choice.name} {reason}")
+        if self.spent and (quota := self.spent.lacking(self.counted(choice.name), priority)):
+            return Blocked(Prevented.QUOTA, f"the quota {quota} has no room for {choice.name}")
         unavailable = unavailable_offerings.find_unavailable(
             self.memory,
             self.catalog,
@@ -148,7 +152,7 @@ class PoolOfferings:
         ending = [one for one in known if one.until is not None]
         if ending:
             return min(ending, key=lambda one: (str(one.until), one.detail))
-        return known[0] if known else None
+        return min(known, key=lambda one: one.reason is not Prevented.QUOTA, default=None)
 
     def choose(
         self, zone: str | None, priority: Priority, budget: QuotaBudget, present: Counter[str]

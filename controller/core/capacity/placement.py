@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.capacity import circuit_breaker, spot_mix, spread
@@ -67,7 +67,49 @@ class PlacementResult:
 
 
 def place(request: PlacementRequest, units: int, budget: QuotaBudget) -> PlacementResult:
-    """Choose cells and sizes for ``units`` new VMs of one pool."""
+    """Choose cells and sizes for ``units`` new VMs of one pool.
+
+    Domains may offer different sizes, with different quotas. VMs that lack quota in one domain are placed in the others.
+    """
+    last = _place_evenly(request, units, budget)
+    choices, blocked = last.choices, list(last.blocked)
+    while lacking := [one for one in blocked if one.reason is Prevented.QUOTA]:
+        request = _after(request, last.choices, budget)
+        if not _has_offers(request):
+            break
+        last = _place_evenly(request, len(lacking), budget)
+        if not last.choices:
+            break
+        choices += last.choices
+        for one in lacking[: len(last.choices)]:
+            blocked.remove(one)
+    return PlacementResult(choices, tuple(blocked))
+
+
+def _after(
+    request: PlacementRequest, choices: Sequence[PlacementChoice], budget: QuotaBudget
+) -> PlacementRequest:
+    """Return the request for further VMs, without the sizes whose quota is used up."""
+    counts = Counter(request.layout.counts)
+    counts.update(choice.cell for choice in choices)
+    gained = Counter(choice.cell.domain for choice in choices)
+    return replace(
+        request,
+        layout=replace(request.layout, counts=counts),
+        offers=replace(request.offers, spent=budget.copy()),
+        sizes=request.sizes + Counter(choice.size.name.lower() for choice in choices),
+        domain_room={name: room - gained[name] for name, room in request.domain_room.items()},
+    )
+
+
+def _has_offers(request: PlacementRequest) -> bool:
+    priorities = tuple(Priority) if request.pool.spot else (Priority.REGULAR,)
+    domains = request.topology.eligible
+    return any(_is_available(request, name, one) for name in domains for one in priorities)
+
+
+def _place_evenly(request: PlacementRequest, units: int, budget: QuotaBudget) -> PlacementResult:
+    """Place as many VMs as the quotas allow when all available domains get their share."""
     present = _by_priority(request.layout)
     to_add = spot_mix.split_by_priority(request.pool, present, units)
     request = circuit_breaker.choose_trials(request, to_add, budget)

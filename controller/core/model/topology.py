@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.unavailable_offerings import place_of
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from controller.core.model.observed import Member
     from controller.spec.values import Fleet
@@ -88,6 +88,15 @@ def read_topology(fleet: Fleet, catalog: Catalog | None) -> Topology:
     two_levels = kind == ZONE and placement.fault_domains > 1
     inner = tuple(str(n) for n in range(placement.fault_domains)) if two_levels else ("",)
     return Topology(kind, eligible, inner, _order(fleet.ref.id, domains))
+
+
+def for_scale_in(fleet: Fleet, topology: Topology, members: Iterable[Member]) -> Topology:
+    """Return the domains over which existing VMs stay spread. These include zones that offer no new ones."""
+    allowed = [zone for zone in fleet.placement.zones if zone not in fleet.placement.excluded]
+    if len(allowed) <= len(topology.eligible):
+        return topology
+    used = {*topology.eligible, *(topology.domain_of(one) for one in members)}
+    return replace(topology, eligible=tuple(zone for zone in allowed if zone in used))
 
 
 def _offered(fleet: Fleet, zone: str, catalog: Catalog | None) -> bool:

@@ -17,6 +17,7 @@ from controller.core.context import pending_deletions
 from controller.core.model import unavailable_offerings
 from controller.core.model.phase import Answer
 from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.topology import for_scale_in
 from controller.core.model.unclaimed import block as block_unclaimed
 from controller.core.safety import limits, network_preflight
 from controller.core.safety.availability import count_serving
@@ -262,7 +263,8 @@ def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolCha
 
 
 def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
-    context = current.context
+    topology = for_scale_in(current.context.fleet, current.context.topology, current.staying)
+    context = replace(current.context, topology=topology)
     layout = context.layout(pool, current.staying, current.others(pool))
     selection = VictimSelection(
         pool=pool,

@@ -229,3 +229,23 @@ def test_new_vms_restore_mix() -> None:
 def test_quota_description(name: str, words: str) -> None:
     """A quota is described with what remains of it; one without a limit only by its name."""
     assert QuotaBudget(a_catalog({DS: (10, 4)})).describe(name) == words
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "zones"), [(100, 0, [4, 5]), (100, 2, [1, 4, 4]), (12, 0, [3, 3])]
+)
+def test_zone_without_quota_does_not_stop_others(first: int, second: int, zones: list[int]) -> None:
+    """If the only size that a zone offers has no quota, the VMs are created in the other zones."""
+    catalog = a_catalog({DS: (first, 0), DAS: (second, 0)}, d2s=frozenset({"1", "2"}))
+    made = planned(two_sizes(9), catalog)
+    assert sorted(Counter(step.zone for step in made.creates).values()) == zones
+    assert [one.reason for one in made.blocked] == [Prevented.QUOTA] * (9 - sum(zones))
+    assert DAS in made.creates[-1].why
+
+
+def test_scale_in_keeps_vms_in_zone_without_offers() -> None:
+    """A zone in which Azure no longer offers the size keeps its share of the existing VMs."""
+    members = [a_member(serial, str(serial % 3 + 1)) for serial in range(1, 10)]
+    seen = observed(members, catalog=a_catalog(d2s=frozenset({"1", "2"})))
+    victims = plan(a_fleet(6), seen, Memory(), NOW).victims
+    assert {one.instance.zone for one in members if one.name in victims} == {"1", "2", "3"}
