@@ -259,26 +259,38 @@ def _check_moved_names(
 ) -> dict[str, Claim]:
     """Freeze new scale sets with the name of an existing fleet. An edited id would create a second fleet."""
     # A path that is no longer given may be of another installation with fleets of the same names.
-    owners = {
-        one.name: one
-        for one in known.values()
-        if one.root in roots and one.fleet and not one.fleet.absent
-    }
-    checked = {key: _check_moved_name(one, claims, known, owners) for key, one in claims.items()}
+    owners: dict[str, list[AcceptedSpec]] = defaultdict(list)
+    for was in sorted(known.values(), key=_last_seen, reverse=True):
+        is_managed = was.root in roots and was.fleet and not was.fleet.absent
+        if is_managed and _may_have_moved(was, claims.get(was.key)):
+            owners[was.name].append(was)
+    checked = {key: _check_moved_name(one, known, owners[one.name]) for key, one in claims.items()}
     missing = [one.fleet for one in claims.values() if one.missing and one.fleet]
     return _reported_once(
-        {key: _check_new_name(one, known, missing) for key, one in checked.items()}
+        {key: _check_new_name(one, known, missing) for key, one in checked.items()}, known
     )
 
 
-def _reported_once(claims: dict[str, Claim]) -> dict[str, Claim]:
+def _last_seen(was: AcceptedSpec) -> tuple[bool, datetime, str]:
+    """Sort key that puts the fleet last whose spec went missing last."""
+    vanished = was.freeze is not None and was.freeze.reason is FreezeReason.SPEC_VANISHED
+    return not vanished, was.since, was.key
+
+
+def _may_have_moved(was: AcceptedSpec, now: Claim | None) -> bool:
+    """Whether the spec of a fleet may now name another scale set: it has neither kept its name nor been renamed."""
+    return now is None or now.missing or (now.name != was.name and now.freeze is not None)
+
+
+def _reported_once(claims: dict[str, Claim], known: Mapping[str, AcceptedSpec]) -> dict[str, Claim]:
     """Report a fleet once if its spec now names another scale set: with its VMs, and frozen for that reason."""
-    missing = {one.name: key for key, one in claims.items() if one.missing}
+    without_spec = (known[key] for key, one in claims.items() if one.missing)
+    missing = {one.name: one.key for one in sorted(without_spec, key=_last_seen)}
     result = dict(claims)
     for key, one in claims.items():
         is_moved = one.freeze is not None and one.freeze.reason is FreezeReason.NAME_MOVED
         if is_moved and one.name in missing:
-            former = missing[one.name]
+            former = missing.pop(one.name)
             result[former] = replace(claims[former], freeze=one.freeze)
             del result[key]
     return result
@@ -314,22 +326,16 @@ def _is_alike(new: Fleet, former: Fleet) -> bool:
 
 
 def _check_moved_name(
-    one: Claim,
-    claims: Mapping[str, Claim],
-    known: Mapping[str, AcceptedSpec],
-    owners: Mapping[str, AcceptedSpec],
+    one: Claim, known: Mapping[str, AcceptedSpec], owners: Sequence[AcceptedSpec]
 ) -> Claim:
-    was, owner = known.get(one.key), owners.get(one.name)
+    """Freeze a new fleet if it may be one of ``owners``, which had its name. The first is the most likely one."""
+    was = known.get(one.key)
     is_new = one.freeze is None and (was is None or was.fleet is None)
-    if not is_new or one.fleet is None or owner is None or owner.key == one.key:
+    if not is_new or one.fleet is None or not owners:
         return one
-    now = claims.get(owner.key)
-    is_renamed = now is not None and now.freeze is None and now.name != one.name
-    if now is not None and not now.missing and now.name == one.name:
-        # The first fleet still has its spec, so that the name was not moved but used twice.
+    if any(is_approved(one.fleet, owner.key) for owner in owners):
         return one
-    if is_renamed or is_approved(one.fleet, owner.key):
-        return one
+    owner = owners[0]
     token = second_fleet_token(one.fleet, owner.key)
     detail = (
         f"the spec of fleet {one.name} was for scale set {owner.key} and is now for {one.key}. That would create a "

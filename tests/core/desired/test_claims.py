@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from controller.core.desired.acceptance import FreezeReason
 from controller.core.safety.approvals import deletion_token, second_fleet_token
 from controller.core.safety.limits import approval_token
+from controller.spec.values import Fleet
 from tests.core.desired.source_readings import (
     OTHER,
     SpecHistory,
@@ -244,3 +247,34 @@ def test_used_token_hides_no_new_one() -> None:
     accepted = history.spec("a").fleet
     assert accepted is not None
     assert set((accepted.approval or "").split()) == {used, new}
+
+
+def in_group(group: str) -> Fleet:
+    fleet = fleet_named("web")
+    return replace(fleet, ref=replace(fleet.ref, resource_group=group))
+
+
+def reasons_by_group(history: SpecHistory) -> dict[str, FreezeReason | None]:
+    return {
+        one.key.split("/")[4]: one.freeze and one.freeze.reason for one in history.accepted.specs
+    }
+
+
+@pytest.mark.parametrize(("edited", "other"), [("a", "b"), ("b", "a")])
+def test_one_of_equally_named_fleets_is_moved(edited: str, other: str) -> None:
+    """An edited resource group waits for approval, whichever of two fleets with the same name it concerns."""
+    history = SpecHistory()
+    history.read(content(in_group("a"), in_group("b")))
+    history.read(content(in_group("c"), in_group(other)))
+    assert reasons_by_group(history) == {edited: FreezeReason.NAME_MOVED, other: None}
+
+
+def test_equally_named_fleets_are_moved_together() -> None:
+    """If two fleets with the same name are moved at once, the tokens of both are shown, and approve them."""
+    history = SpecHistory()
+    history.read(content(in_group("a"), in_group("b")))
+    moved = content(in_group("c"), in_group("d"))
+    tokens = {one.freeze.token for one in history.read(moved).specs if one.freeze}
+    assert history.active == []
+    history.read(moved, approvals=filter(None, tokens))
+    assert history.active == ["web", "web"]
