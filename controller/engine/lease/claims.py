@@ -38,6 +38,16 @@ def word_of(key: str) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(f"claim {key}".encode()).digest()[:6]).decode()
 
 
+def _mark_of(key: str) -> str:
+    """Return the word that a process publishes in addition if it can only report the fleet."""
+    return word_of(f"reported {key}")
+
+
+def only_reports(process: Holder, key: str) -> bool:
+    """Whether a process claims a fleet only to report it."""
+    return _mark_of(key) in process.claims
+
+
 @dataclass(slots=True)
 class _Published:
     """The claims of this process in one shard. ``sole``: the fleets that only this process claims."""
@@ -45,12 +55,14 @@ class _Published:
     name: str
     fleets: frozenset[str]
     sole: frozenset[str]
+    reported: frozenset[str]
 
 
 class FleetClaims:
-    """The claims of this process, and those of the others as last read."""
+    """The claims of this process, and those of the others as last read. ``reported``: the fleets that it cannot manage."""
 
     def __init__(self, leases: HeldLeases) -> None:
+        self.reported: frozenset[str] = frozenset()
         self._leases = leases
         self._published: dict[int, _Published] = {}
         self._others: dict[str, list[LeaseRecord]] = {}
@@ -60,6 +72,12 @@ class FleetClaims:
         """The fleets of a shard that this process claims."""
         found = self._published.get(shard)
         return frozenset() if found is None or found.name not in self._leases else found.fleets
+
+    def is_published(self, shard: int, fleets: frozenset[str]) -> bool:
+        """Whether exactly these fleets of a shard are claimed, and those that are only reported are marked."""
+        if self.published(shard) != fleets:
+            return False
+        return not fleets or self._published[shard].reported == fleets & self.reported
 
     @property
     def fleets(self) -> frozenset[str]:
@@ -84,21 +102,22 @@ class FleetClaims:
     async def publish(self, shard: int, fleets: frozenset[str]) -> None:
         """Claim exactly these fleets of a shard. Raises the errors of the store; then the previous claims remain."""
         before = self._published.get(shard)
-        if self.published(shard) == fleets:
+        if self.is_published(shard, fleets):
             return
         if before is not None:
             before.sole &= fleets
         if fleets:
-            name = self._next_name(shard)
+            name, reported = self._next_name(shard), fleets & self.reported
+            marks = sorted(map(_mark_of, reported))[: MOST_CLAIMS - len(fleets)]
             try:
-                await self._leases.acquire(name, frozenset(map(word_of, fleets)))
+                await self._leases.acquire(name, frozenset((*map(word_of, fleets), *marks)))
             except ProviderError:
                 await self._remove([name])
                 raise
             # Without a gap between the two leases, no other process can have got one of the fleets.
             lasting = before is not None and self._leases.seconds_left(before.name) > 0
             sole = before.sole if before is not None and lasting else frozenset()
-            self._published[shard] = _Published(name, fleets, sole)
+            self._published[shard] = _Published(name, fleets, sole, reported)
         else:
             self._published.pop(shard, None)
         if before is not None:

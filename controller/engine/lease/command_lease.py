@@ -40,7 +40,7 @@ class CommandShardLease(ShardLease):
         self.notify_change()
         return refusal
 
-    def set_fleets(self, keys: Collection[str]) -> None:
+    def set_fleets(self, keys: Collection[str], reported: Collection[str] = ()) -> None:
         """Do nothing: a command calls ``claim``."""
 
     @contextmanager
@@ -104,7 +104,10 @@ class CommandShardLease(ShardLease):
 
     def _refusal(self, keys: Sequence[str]) -> str:
         """Name the processes that hold the leases, as far as the lease store shows them."""
-        found = {key: self.holder_of(key) for key in keys if not self.has(key)}
+        missing = [key for key in keys if not self.has(key)]
+        # The lease on a shard names any one of the processes that share it.
+        claimed = [key for key in missing if self.claims.rivals(key)]
+        found = {key: self.holder_of(key) for key in claimed or missing}
         known = {key: holder for key, holder in found.items() if holder is not None}
         holders = sorted(set(known.values())) or ["another process"]
         names = sorted({shard_name(shard_of(key)) for key in known or found})

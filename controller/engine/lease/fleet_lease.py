@@ -36,8 +36,11 @@ class FleetLease(Protocol):
         """A counter that goes up whenever this process gains or loses fleets."""
         ...
 
-    def set_fleets(self, keys: Collection[str]) -> None:
-        """Set the fleets whose specs this process has. It acquires leases on these only."""
+    def set_fleets(self, keys: Collection[str], reported: Collection[str] = ()) -> None:
+        """Set the fleets that this process knows. It acquires leases on these only.
+
+        ``reported`` are those that it cannot manage. It leaves them to a daemon that can.
+        """
         ...
 
     def pass_refusal(self, key: str) -> str | None:
@@ -110,7 +113,7 @@ class NoLease:
                 return refusal
         return None
 
-    def set_fleets(self, keys: Collection[str]) -> None:
+    def set_fleets(self, keys: Collection[str], reported: Collection[str] = ()) -> None:
         """Do nothing: a lock is taken when a pass first needs it."""
 
     def pass_refusal(self, key: str) -> str | None:

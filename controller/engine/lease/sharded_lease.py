@@ -1,7 +1,8 @@
 """The leases of a daemon that shares fleets with other daemons, which may know other fleets.
 
 A daemon claims the fleets whose specs it has (see ``claims``). If several know a fleet, the one with the highest
-priority gets it, and the others hand it over. Nothing is configured.
+priority gets it, and the others hand it over. One that can only report a fleet, for example because the spec has moved to
+another team, has a lower priority than all that can manage it. Nothing is configured.
 
 Version 0.1 divides the fleets by shards alone: the process with the lease on a shard changes its fleets. So all
 processes of later versions share the lease on each shard of their fleets. While one of them has it, no process of
@@ -15,7 +16,7 @@ from collections import Counter
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from controller.engine.lease.claims import CLAIMS, MOST_CLAIMS, FleetClaims
+from controller.engine.lease.claims import CLAIMS, MOST_CLAIMS, FleetClaims, only_reports
 from controller.engine.lease.shards import priority, shard_name, shard_of
 from controller.engine.system.clock import sleep_unless
 from providers.errors import LeaseHeld, ProviderError
@@ -153,10 +154,11 @@ class DaemonShardLease(ShardLease):
         """The fleets whose leases this process has."""
         return frozenset(key for key in self.claims.fleets if self.has(key))
 
-    def set_fleets(self, keys: Collection[str]) -> None:
-        """Claim these fleets from now on, and no others."""
-        if self._fleets != frozenset(keys):
-            self._fleets = frozenset(keys)
+    def set_fleets(self, keys: Collection[str], reported: Collection[str] = ()) -> None:
+        """Claim these fleets from now on, and no others; the ``reported`` ones only while no daemon can manage them."""
+        wanted = frozenset(keys), frozenset(reported)
+        if (self._fleets, self.claims.reported) != wanted:
+            self._fleets, self.claims.reported = wanted
             self._poll_at = 0.0
             self._wake_up.set()
 
@@ -283,7 +285,7 @@ class DaemonShardLease(ShardLease):
         try:
             if fleets and name not in self.leases:
                 await self.leases.share(name)
-            if fleets == self.claims.published(shard):
+            if self.claims.is_published(shard, fleets):
                 return False
             await self.claims.publish(shard, fleets)
         except LeaseHeld:
@@ -296,7 +298,7 @@ class DaemonShardLease(ShardLease):
     def _wants(self, key: str) -> bool:
         """Whether to claim a fleet now. A fleet that another process should have is first handed over."""
         daemons = [one for one in self.claims.rivals(key) if one.role == DAEMON]
-        mine = _priority(key, self.leases.holder)
+        mine = key not in self.claims.reported, priority(shard_of(key), self.leases.holder.id)
         goes_away = key not in self._fleets or any(_priority(key, one) > mine for one in daemons)
         if self.claims.is_sole(key):
             if goes_away:
@@ -352,5 +354,5 @@ class DaemonShardLease(ShardLease):
                 await self.leases.forget(name)
 
 
-def _priority(key: str, process: Holder) -> tuple[bytes, str]:
-    return priority(shard_of(key), process.id)
+def _priority(key: str, process: Holder) -> tuple[bool, tuple[bytes, str]]:
+    return not only_reports(process, key), priority(shard_of(key), process.id)
