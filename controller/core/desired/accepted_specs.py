@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.spec.values import DeletionPolicy
+
 if TYPE_CHECKING:
     from datetime import datetime
 
@@ -23,6 +25,9 @@ class FreezeReason(StrEnum):
     SPEC_VANISHED = "SpecVanished"
     SOURCE_INCOMPLETE = "SourceIncomplete"
     NAME_MOVED = "NameMoved"
+
+
+_UNREAD = frozenset({FreezeReason.NOT_READ_YET, FreezeReason.SOURCE_UNREADABLE})
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +61,25 @@ class AcceptedSpec:
     since: datetime
     renamed_from: str = ""
     in_force_since: datetime | None = None
+
+    @property
+    def digest(self) -> str | None:
+        """The digest of the last valid spec; None if there has been none."""
+        return self.fleet.spec_digest if self.fleet is not None else None
+
+    @property
+    def is_read(self) -> bool:
+        """Whether this follows from what its source contains now."""
+        outdated = {*_UNREAD, FreezeReason.REVISION_NOT_DESCENDANT}
+        return self.freeze is None or self.freeze.reason not in outdated
+
+    @property
+    def is_only_reported(self) -> bool:
+        """Whether this process has no spec to manage the fleet by: it is missing, unreadable, or gives the fleet up."""
+        if self.freeze is not None:
+            return self.freeze.reason in {*_UNREAD, FreezeReason.SPEC_VANISHED}
+        fleet = self.fleet
+        return fleet is None or (fleet.absent and fleet.deletion_policy is DeletionPolicy.RETAIN)
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,6 +35,9 @@ LAST_CHANGE_SECONDS = 8.0
 DRAIN_SECONDS = 14.0
 """How long after the stop passes may take to finish. Then they are cancelled, and the next process continues."""
 
+RECORDS_SECONDS = 17.0
+"""How long after the stop the records of this controller may take to be removed from the scale sets."""
+
 HEARTBEAT_SECONDS = 2.0
 
 
@@ -71,7 +74,10 @@ class ChangeGate:
 
 
 class Daemon:
-    """Reconciles all fleets of one process."""
+    """Reconciles all fleets of one process.
+
+    After the shutdown, ``kept_records`` has the fleets that may still name this controller, each with the reason.
+    """
 
     def __init__(
         self,
@@ -88,8 +94,10 @@ class Daemon:
         self._workers = workers
         self._heartbeat_seconds = heartbeat_seconds
         self._specs: dict[str, AcceptedSpec] = {}
+        self._read_sources: set[str] = set()
         self._started: dict[str, float] = {}
         self._tasks: list[asyncio.Task[None]] = []
+        self.kept_records: Mapping[str, str] = {}
         self.queue = WorkQueue(
             deps.clock, workers=workers, admit=self._admit, lane=self._lane, shares=self._shares
         )
@@ -99,12 +107,12 @@ class Daemon:
         # After the start all specs are new. They are not urgent, and there may be thousands.
         first = not self._deps.store.view().accepted
         before, self._specs = self._specs, {one.key: one for one in accepted.specs}
-        # Only a source that this process has read before can show that a spec was edited just now.
-        read = {one.root for one in before.values() if not _is_unread(one)}
         self._deps.store.set_accepted_specs(accepted)
         self._deps.fleet_lease.set_fleets(
-            [key for key, one in self._specs.items() if one.fleet is not None]
+            [key for key, one in self._specs.items() if one.fleet is not None],
+            [key for key, one in self._specs.items() if one.is_only_reported],
         )
+        self._note_edits(before)
         for key in before.keys() - self._specs.keys():
             self.queue.remove(key)
             self._deps.budgets.remove_fleet(key)
@@ -116,10 +124,7 @@ class Daemon:
                 self._deps.budgets.set_fleet(key, accepted_spec.fleet.ref, None)
             if known is None or known.fleet != accepted_spec.fleet:
                 self._deps.store.update_fleet(
-                    key,
-                    failures=0,
-                    edited_at=self._deps.monotonic_clock.elapsed,
-                    changed_at=self._deps.clock.now if accepted_spec.root in read else None,
+                    key, failures=0, edited_at=self._deps.monotonic_clock.elapsed
                 )
             if _is_unread(accepted_spec):
                 continue
@@ -127,6 +132,15 @@ class Daemon:
                 self._resync([key])
             else:
                 self.queue.add(key, Urgency.CHANGE)
+
+    def _note_edits(self, before: Mapping[str, AcceptedSpec]) -> None:
+        """Note when specs were edited, which makes them newer than those of other controllers."""
+        for key, one in self._specs.items():
+            if key not in before or before[key].digest != one.digest:
+                # Only a source that this process has read before can show that a spec was edited just now.
+                now = self._deps.clock.now if one.root in self._read_sources else None
+                self._deps.store.update_fleet(key, changed_at=now)
+        self._read_sources |= {one.root for one in self._specs.values() if one.is_read}
 
     def reconcile_all(self) -> None:
         """Reconcile every fleet soon, except failing ones, which keep their own pause."""
@@ -171,8 +185,10 @@ class Daemon:
         await stop.wait()
         store.set_stopping()
         self.queue.close()
+        clock = self._deps.monotonic_clock
+        limit = clock.elapsed + RECORDS_SECONDS
         clean = await self._drain()
-        await end_records(self._deps)
+        self.kept_records = await end_records(self._deps, limit - clock.elapsed)
         # Leases are renewed until here, because a pass without a lease cannot finish.
         finished.set()
         await _cancel([leases, watcher], seconds=2.0)

@@ -6,7 +6,6 @@ Errors are recorded in the state of the fleet and do not affect others.
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -20,7 +19,7 @@ from controller.core.schedule import NextPass, PassSummary, Urgency, next_pass, 
 from controller.engine.gate.lease_fence import with_lease
 from controller.engine.gate.request_gate import gated_provider
 from controller.engine.gate.retry_after import RetryAfterMiddleware
-from controller.engine.lease.manager_record import end_record
+from controller.engine.lease.manager_record import LastPass, remove_records
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import PassReport
 from controller.engine.reconcile.reconciler import (
@@ -29,7 +28,7 @@ from controller.engine.reconcile.reconciler import (
     incident_of,
     run_pass,
 )
-from providers.errors import Conflict, ProviderError
+from providers.errors import Conflict
 
 if TYPE_CHECKING:
     import random
@@ -55,10 +54,6 @@ PASS_SECONDS = 900.0
 SETTLE_SECONDS = 3.0
 """How long after an edit VMs are deleted at the earliest. One change of many specs can arrive file by file, and whether it
 removes many VMs shows only when all of them have been read."""
-
-_RECORDS_SECONDS = 3.0
-"""The longest time for removing the records of this controller when it stops."""
-_PARALLEL_RECORDS = 8
 
 _PROGRESS = frozenset({Verb.CREATE, Verb.DELETE, Verb.TAG})
 """Actions that bring a fleet closer to its spec. A reserved serial number alone does not."""
@@ -281,27 +276,22 @@ def _timed_out(deps: Dependencies, state: FleetState, fleet: Fleet, memory: Memo
     )
 
 
-async def end_records(deps: Dependencies) -> None:
-    """Remove the records of this controller from all fleets that it may change. Raises nothing."""
+async def end_records(deps: Dependencies, seconds: float) -> dict[str, str]:
+    """Remove the records of this controller from all fleets that it may change, as ``remove_records`` does."""
     if deps.controller is None or deps.dry_run or deps.problem() is not None:
-        return
-    gate = asyncio.Semaphore(_PARALLEL_RECORDS)
-
-    async def end(state: FleetState) -> None:
-        fleet, last = state.accepted_spec.fleet, state.last_plan_report
-        if fleet is None or last is None:
-            return
-        fleet = replace(fleet, controller=deps.controller, revision=state.accepted_spec.revision)
+        return {}
+    passes = []
+    for state in deps.store.view().fleets:
+        spec, last = state.accepted_spec, state.last_plan_report
+        if spec.fleet is None or last is None or not state.has_lease:
+            continue
+        fleet = replace(
+            spec.fleet, controller=deps.controller, revision=spec.revision, label=state.label
+        )
         provider = deps.provider
         if deps.wrap_provider is not None:
             provider = deps.wrap_provider(fleet, last, provider)
         provider = with_lease(provider, deps.fleet_lease, deps.clock)
         provider = RetryAfterMiddleware(provider, deps.retry_after, state.key)
-        async with gate:
-            with suppress(ProviderError):
-                await end_record(fleet, last, provider, deps.clock.now)
-
-    fleets = [one for one in deps.store.view().fleets if one.has_lease]
-    with suppress(TimeoutError):
-        async with asyncio.timeout(_RECORDS_SECONDS):
-            await asyncio.gather(*(end(one) for one in fleets))
+        passes.append(LastPass(fleet, last, provider))
+    return await remove_records(passes, deps.clock, seconds)

@@ -3,17 +3,32 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason
 from controller.core.model.tags import MANAGER
-from controller.spec.values import Controller, Fleet
+from controller.spec.values import Controller, DeletionMode, Fleet
 from providers.simulated.model.scenario import Call, CallFailure
 from providers.simulated.provider import SimulatedProvider
-from tests.engine.daemon.daemon_setup import DaemonSetup, accepted_specs, fleet_named, run_daemon
+from tests.engine.daemon.daemon_setup import (
+    DaemonSetup,
+    RecordingProvider,
+    accepted_spec,
+    accepted_specs,
+    fleet_named,
+    run_daemon,
+)
 from tests.engine.reconcile.reconcile_setup import a_provider, fail
 from tests.harness.crash import live_members
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from providers.middleware import Change
+
+T = TypeVar("T")
 
 OLD, NEW = (
     Controller("old", "old-host", is_lasting=True),
@@ -162,3 +177,74 @@ def test_record_of_a_lost_host_expires() -> None:
     provider.region.clock.advance(24 * 3600)
     run_for(provider, OLD, 3)
     assert size(provider) == 3
+
+
+UNREADABLE = Freeze(FreezeReason.SOURCE_UNREADABLE, "not mounted yet")
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        pytest.param(accepted_spec(replace(fleet_with(3), source="web.yaml:2")), id="other line"),
+        pytest.param(accepted_spec(replace(fleet_with(3), approval="a1b2")), id="other token"),
+        pytest.param(accepted_spec(fleet_with(2), UNREADABLE), id="first reading is late"),
+    ],
+)
+def test_only_an_edit_makes_a_spec_newer(first: AcceptedSpec) -> None:
+    """An old spec stays old if it moves in its file, loses a token, or cannot be read right after the start."""
+    provider = a_provider()
+    _, running = run_for(provider, NEW, 6)
+    crashed(provider, running)
+
+    async def script(setup: DaemonSetup) -> None:
+        for one in (first, fleet_with(3)):
+            setup.daemon.accept(accepted_specs(one))
+            await setup.clock.sleep(60)
+
+    run_daemon(script, provider, controller=OLD)
+    assert (size(provider), record(provider)) == (6, running)
+
+
+@pytest.mark.parametrize(
+    ("mode", "has_ended", "is_kept"),
+    [
+        (DeletionMode.BATCH, True, False),
+        (DeletionMode.SINGLE, False, False),
+        (DeletionMode.BATCH, False, True),
+    ],
+)
+def test_record_after_a_scale_in(mode: DeletionMode, has_ended: bool, is_kept: bool) -> None:
+    """Only a batch deletion that still runs keeps the record of a daemon that stops, and that is reported."""
+    provider = a_provider()
+    run_for(provider, OLD, 6)
+    smaller = replace(fleet_with(4), deletion=mode)
+
+    async def script(setup: DaemonSetup) -> None:
+        setup.daemon.accept(accepted_specs(smaller))
+        await setup.until(lambda: setup.state("web").passes == 1)
+        setup.daemon.queue.remove(setup.state("web").key)
+        await setup.clock.sleep(600 if has_ended else 0)
+
+    setup, _ = run_daemon(script, provider, controller=OLD)
+    assert (record(provider) is not None) is is_kept
+    assert setup.daemon.kept_records == ({"web": "VMs are being deleted"} if is_kept else {})
+
+
+class SlowUpdates(RecordingProvider):
+    """Each change takes four seconds."""
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        await self.clock.sleep(4)
+        return await super().on_change(change, call_next)
+
+
+def test_record_ends_although_azure_is_slow() -> None:
+    """The time that passes did not need for the shutdown is used for removing the records."""
+    provider = a_provider()
+
+    async def script(setup: DaemonSetup) -> None:
+        setup.daemon.accept(accepted_specs(fleet_with(1)))
+        await setup.until(lambda: setup.converged("web"))
+
+    run_daemon(script, provider, controller=OLD, around=SlowUpdates)
+    assert record(provider) is None
