@@ -271,3 +271,57 @@ def test_long_arguments_fill_no_pages(shell: Shell, words: tuple[str, ...]) -> N
     assert ran.code != 0 or "--approve" in words
     assert len(ran.err) < 1_500
     assert "internal error" not in ran.err
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (("--approve", "--dry-run"), "--approve has no value before --dry-run"),
+        (("--audit", "--dryrun"), "--audit has no value before --dryrun"),
+        (("--state-dir", "--allow-group=x"), "--state-dir has no value before --allow-group"),
+        (("--approve", "-h"), "--approve has no value before -h"),
+        (("\N{EM DASH}dry-run",), "neither a path nor an option"),
+        (("\N{EN DASH}allow-group=x",), "neither a path nor an option"),
+        ((" --dry-run",), "neither a path nor an option"),
+        (("dry-run",), "neither a path nor an option"),
+        (("--", "--dry-run"), "neither a path nor an option"),
+    ],
+)
+def test_lost_options(shell: Shell, words: tuple[str, ...], message: str) -> None:
+    """An option that would be read as a value or a path stops the command before it changes anything."""
+    ran = shell.run("reconcile", shell.spec(replicas=1), *words)
+    assert (ran.code, ran.out) == (64, "")
+    assert message in " ".join(ran.err.split())
+    assert not (shell.folder / ".evenkeel").exists()
+
+
+def test_all_changes_have_a_dry_run() -> None:
+    """Each command that records changes in the audit trail reads ``EVENKEEL_DRY_RUN``."""
+    settings = settings_of(cli)
+    recording = {one.path for one in settings if one.name == "audit"} - {("evidence",)}
+    assert recording == {one.path for one in settings if one.option.envvar == "EVENKEEL_DRY_RUN"}
+
+
+def test_dry_run_of_a_rollout(shell: Shell) -> None:
+    """``rollout restart --dry-run`` leaves the region as it is."""
+    path = shell.spec(replicas=1)
+    shell.write(path, (shell.folder / path).read_text(encoding="utf-8") + "  update: {}\n")
+    assert shell.run("reconcile", path).code == 0
+    region = shell.folder / ".evenkeel/region.json"
+    before = region.read_bytes()
+    ran = shell.run("rollout", "restart", "web", "--dry-run")
+    assert ran.out == "rollout restart web: would be accepted\n"
+    assert region.read_bytes() == before
+
+
+def test_name_from_a_windows_file(shell: Shell) -> None:
+    """A carriage return after a name is ignored."""
+    shell.spec(replicas=1)
+    assert shell.run("get", "fleets", "fleet/web\r", "-o", "name").out == "fleet/web\n"
+
+
+def test_fractions_and_long_times() -> None:
+    """A time can have a fraction, as in kubectl, and one with hundreds of digits is a usage error."""
+    assert Seconds().convert("1.5h", None, None) == 5400
+    with pytest.raises(click.BadParameter):
+        Seconds().convert("9" * 400 + "h", None, None)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
+    from controller.engine.reconcile.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Json
 
@@ -44,6 +45,7 @@ class RolloutRequest:
     source: ProviderOptions
     printer: Printer
     recording: RecordingOptions
+    dry_run: bool = False
 
 
 def change_rollout(request: RolloutRequest) -> int:
@@ -64,6 +66,13 @@ def change_rollout(request: RolloutRequest) -> int:
             raise CommandError(f"the scale set of fleet {fleet.name} does not exist")
         return {ROLLOUT: rollout.after_action(_context(fleet, observed), action)}
 
+    if request.dry_run:
+        values(fleet, observed_of(_dry_pass(request, fleet)))
+        if printer.output == "text":
+            printer.data(f"rollout {action.value} {fleet.title}: would be accepted\n")
+        else:
+            printer.document({"fleet": fleet.name, "action": action.value, "dryRun": True})
+        return Exit.DONE
     why = request.recording.sentence(f"rollout {action.value}")
     recording = Recording(
         request.recording.audit,
@@ -83,11 +92,15 @@ def _context(fleet: Fleet, observed: Observed) -> PlanningContext:
     return build_context(fleet, observed, Memory(), observed.observed_at)
 
 
-def _show(request: RolloutRequest, fleet: Fleet) -> int:
+def _dry_pass(request: RolloutRequest, fleet: Fleet) -> PassReport:
     with open_provider(request.source, read_only=True) as composition:
-        report = composition.run(
+        return composition.run(
             run_pass(fleet, composition.provider, composition.clock, dry_run=True)
         )
+
+
+def _show(request: RolloutRequest, fleet: Fleet) -> int:
+    report = _dry_pass(request, fleet)
     observed_of(report)
     if report.plan is None:
         raise CommandError(f"fleet {fleet.name} could not be planned")

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
-_UNITS = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?")
+_UNITS = re.compile("".join(rf"(?:(\d{{1,12}}(?:\.\d+)?){unit})?" for unit in "hms"))
 
 
 def has_unit(text: str) -> bool:
@@ -30,6 +30,6 @@ class Seconds(click.FloatRange):
             found = _UNITS.fullmatch(value.strip())
             if found is None or not any(found.groups()):
                 self.fail(f"{value!r} is not a time, such as 90, 90s, 10m or 1h30m", param, ctx)
-            hours, minutes, seconds = (int(one or 0) for one in found.groups())
+            hours, minutes, seconds = (float(one or 0) for one in found.groups())
             value = hours * 3600 + minutes * 60 + seconds
         return float(super().convert(value, param, ctx))

@@ -35,7 +35,7 @@ def read_name(_context: click.Context, _parameter: click.Parameter, given: str) 
 
 def read_subject(_context: click.Context, _parameter: click.Parameter, given: str) -> str:
     """Return ``FLEET`` or ``FLEET/INSTANCE``. ``instance/web-000001`` is accepted, too, like ``get -o name`` prints it."""
-    found = _INSTANCE.fullmatch(given.lower())
+    found = _INSTANCE.fullmatch(given.strip().lower())
     return f"{found[1] or found[3]}/{found[2]}" if found else _without_kind(given)
 
 
@@ -53,9 +53,8 @@ def read_instances(
 
 
 def _without_kind(given: str) -> str:
-    given = (
-        given.lower()
-    )  # the names of fleets have no capital letters, and those of VMs ignore case
+    # The names of fleets have no capital letters, and those of VMs ignore case. Lines of a Windows file end with CR.
+    given = given.strip().lower() or given
     kind, _, name = given.partition("/")
     # A fleet can be called `fleet`; its VMs are called fleet-000001 and so on.
     return name if kind in _FLEET_KINDS and name and not name.startswith(f"{kind}-") else given

@@ -13,7 +13,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 _OPTIONS = (
-    click.option("--reason", default="", metavar="TEXT", help="Why, for the audit trail."),
+    click.option(
+        "--reason", default="", metavar="TEXT", help="Reason to record in the audit trail."
+    ),
     click.option(
         "--audit",
         envvar="EVENKEEL_AUDIT",

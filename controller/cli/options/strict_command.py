@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import re
+import unicodedata
+from itertools import pairwise, takewhile
 from typing import TYPE_CHECKING
 
 import click
@@ -14,6 +16,8 @@ if TYPE_CHECKING:
 _MAY_BE_EMPTY = frozenset({"query", "selector", "sort_by", "tokens", "types"})
 """Parameters whose empty value selects everything or approves nothing."""
 _SPECS = "paths"
+
+_LONG_OPTION = re.compile(r"--[a-z][a-z-]*")
 
 _PREFIX, _DRY, _DRY_RUN = "EVENKEEL", "DRY", "EVENKEELDRYRUN"
 """However it is spelled, a variable such as ``EVENKEEL_DRY`` or ``EVENKEEL_RECONCILE_DRY_RUN`` asks for no changes."""
@@ -28,17 +32,36 @@ class StrictCommand(click.Command):
     """A command that accepts neither an empty path or name, nor a misspelt ``EVENKEEL_`` variable.
 
     An empty path is the current directory to the system, and a variable that is not known has no effect. ``"$DIR/"``
-    with an empty variable is the whole file system.
+    with an empty variable is the whole file system. An option that is read as a value or a path has no effect either,
+    and may be ``--dry-run``.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments. Raises ``click.UsageError``."""
         if not ctx.resilient_parsing:
+            self._check_missing_values(ctx, args)
             self._check_empty(ctx, args)
         rest = super().parse_args(ctx, args)
         if not ctx.resilient_parsing:
+            _check_paths(ctx)
             _check_variables(ctx)
         return rest
+
+    def _check_missing_values(self, ctx: click.Context, args: list[str]) -> None:
+        """Reject what is left of ``--approve $TOKEN --dry-run`` if the variable is not set."""
+        takes_value = {
+            name: not (one.is_flag or one.count)
+            for one in self.get_params(ctx)
+            if isinstance(one, click.Option)
+            for name in one.opts
+        }
+        for option, value in pairwise(takewhile(lambda one: one != "--", args)):
+            name = value.partition("=")[0]
+            if takes_value.get(option) and (name in takes_value or _LONG_OPTION.fullmatch(name)):
+                raise click.UsageError(
+                    f"{option} has no value before {name}. Is a variable in the command not set?",
+                    ctx,
+                )
 
     def _check_empty(self, ctx: click.Context, args: list[str]) -> None:
         if not any(one.endswith("=") or not one.strip("/") for one in args):
@@ -57,6 +80,21 @@ class StrictCommand(click.Command):
                     f"{_name_of(parameter)} is the whole file system. Is a variable in the command not set?",
                     ctx,
                 )
+
+
+def _check_paths(ctx: click.Context) -> None:
+    """Reject a path that is a damaged option. A path that is only missing does not stop the fleets of the others."""
+    for path in map(str, ctx.params.get(_SPECS) or ()):
+        word = path.strip()
+        has_dash = len(word) > 1 and (
+            unicodedata.category(word[0]) == "Pd" or word[0] == "\N{MINUS SIGN}"
+        )
+        if (has_dash or _PREFIX + _letters(word) == _DRY_RUN) and not os.path.lexists(path):
+            raise click.UsageError(
+                f"{path!r} is neither a path nor an option. Type options with two plain hyphens, "
+                "and before any --",
+                ctx,
+            )
 
 
 def _name_of(parameter: click.Parameter) -> str:

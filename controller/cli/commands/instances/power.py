@@ -21,16 +21,19 @@ if TYPE_CHECKING:
 
 _OPERATIONS = {
     "start": ("start", "Start a stopped instance."),
-    "stop": ("powerOff", "Stop an instance, and keep its host. Azure goes on charging for it."),
-    "deallocate": ("deallocate", "Stop a Regular instance, and give its host back."),
+    "stop": (
+        "powerOff",
+        "Stop an instance without releasing its host. Azure still charges for it.",
+    ),
+    "deallocate": ("deallocate", "Stop a Regular instance and release its host."),
     "restart": ("restart", "Restart an instance."),
     "redeploy": ("redeploy", "Move an instance to another host. Local disks are erased."),
 }
+_LIMITS = """ Without --force, it fails if another instance of the pool is unavailable, or if this is the last
+available one. Evenkeel does not start stopped instances automatically."""
 _MORE = """
 
-The command returns when the request is accepted. It is refused if another
-instance of the pool does not serve, or if no other one would, unless you add
---force. Evenkeel leaves an instance alone that you stopped.
+The command returns when Azure has accepted the request.{limits}
 
 \b
 Example:
@@ -48,7 +51,7 @@ def _run(
     printer: Printer,
     **modes: bool,
 ) -> int:
-    """Make the operation."""
+    """Run the operation."""
     from controller.cli.change.power_operation import PowerRequest, operate
     from providers.base import PowerOperation
 
@@ -74,7 +77,9 @@ def _command(name: str) -> click.Command:
         source_options,
         specs_option,
         recording_options,
-        click.option("--force", is_flag=True, help="Also if too few other instances serve."),
+        click.option(
+            "--force", is_flag=True, help="Proceed even if too few other instances are available."
+        ),
         click.option(
             "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
         ),
@@ -87,7 +92,7 @@ def _command(name: str) -> click.Command:
         ),
     ):
         function = option(function)  # type: ignore[assignment]
-    text = _OPERATIONS[name][1] + _MORE.format(name=name)
+    text = _OPERATIONS[name][1] + _MORE.format(name=name, limits="" if name == "start" else _LIMITS)
     return click.command(name, cls=StrictCommand, help=text, epilog=SHORT_EXIT_CODES)(function)
 
 

@@ -22,8 +22,9 @@ _HELP = """Replace instances of fleets, such as one with a hardware fault.
 
 This command only records the request in a tag of the scale set. The daemon, or
 `evenkeel reconcile --until-converged`, creates a new instance first, and
-deletes the old one with its OS disk when enough others serve. One instance in
-ten is replaced at a time. Locks, holds and suspensions apply.
+deletes the old one with its OS disk when enough others serve. spec.update sets
+how many are replaced at a time; the default is one in ten. Locks, holds and
+suspensions apply.
 
 \b
 Examples:

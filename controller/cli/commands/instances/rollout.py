@@ -23,7 +23,7 @@ _HELP = """Show or control the rollout that follows an edit of a fleet's templat
 \b
 Actions:
   status    show how many instances are up to date, and what the rollout waits for
-  pause     replace no other instance
+  pause     start no further replacements
   resume    continue after a pause
   restart   replace all instances, also those that are up to date
 
@@ -39,6 +39,9 @@ Examples:
 @click.command("rollout", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
 @click.argument("action", type=click.Choice(["status", "pause", "resume", "restart"]))
 @click.argument("fleet", metavar="FLEET", callback=read_name, shell_complete=complete_fleets)
+@click.option(
+    "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
+)
 @recording_options
 @specs_option
 @source_options
@@ -47,6 +50,7 @@ def command(
     action: str,
     fleet: str,
     *,
+    dry_run: bool,
     recording: RecordingOptions,
     paths: tuple[str, ...],
     source: ProviderOptions,
@@ -64,5 +68,6 @@ def command(
             source=source,
             printer=printer,
             recording=recording,
+            dry_run=dry_run,
         )
     )
