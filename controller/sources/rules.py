@@ -13,6 +13,7 @@ import posixpath
 import re
 
 from controller.spec.model.fleet import API_VERSION
+from controller.spec.payload import TOO_LARGE
 from controller.spec.yaml.source import FileRefusedError
 from providers.encodings import NotTextError, decode_text
 from providers.limits import MAX_CUSTOM_DATA_BYTES
@@ -72,4 +73,4 @@ def first_boot_path(folder: str, relative: str) -> str:
 
 def too_large() -> FileRefusedError:
     """Return the error for a first-boot file that Azure does not accept."""
-    return FileRefusedError(f"exceeds Azure's limit of {MAX_REFERENCED_BYTES:,} bytes")
+    return FileRefusedError(TOO_LARGE)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,14 @@ if TYPE_CHECKING:
     from controller.spec.model.fleet import FleetDocument
     from controller.spec.model.guest import Payload
     from controller.spec.yaml.nodes import Path
+
+TOO_LARGE = f"exceeds Azure's limit of {MAX_CUSTOM_DATA_BYTES:,} bytes"
+"""Why a source refuses a file. Snapshots keep only the text of a refusal."""
+_IF_TOO_LARGE = "compress it with gzip, download the rest at boot, or include it in the image"
+_IF_REFUSED = "use a relative path to a regular file inside the spec directory"
+_CONFLICT_MARKERS = tuple(
+    re.compile(one, re.MULTILINE) for one in (rb"^<{7} ", rb"^={7}\r?$", rb"^>{7} ")
+)
 
 
 @dataclass(slots=True)
@@ -56,7 +65,7 @@ def _load(
                 Code.FILE_REFUSED,
                 place,
                 f"file `{payload.file}` {refused}",
-                "use a relative path to a regular file inside the spec directory",
+                _IF_TOO_LARGE if str(refused) == TOO_LARGE else _IF_REFUSED,
             )
         )
         return
@@ -75,6 +84,11 @@ def _load(
         payloads.findings.append(
             Finding(Code.STAND_IN, place, f"`{payload.file}` is {found.what}", found.remedy)
         )
+        return
+    if payload.file is not None and all(one.search(content) for one in _CONFLICT_MARKERS):
+        message = f"`{payload.file}` contains an unresolved merge conflict"
+        remedy = "keep the right version, and delete the markers"
+        payloads.findings.append(Finding(Code.UNFINISHED, place, message, remedy))
         return
     payloads.texts[path] = base64.b64encode(content).decode("ascii")
 

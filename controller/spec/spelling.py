@@ -7,6 +7,7 @@ documented format keep their meaning and their digest, and cost no extra time.
 from __future__ import annotations
 
 import re
+from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from controller.spec.diagnostics.codes import Code
@@ -29,13 +30,19 @@ YAML_1_1_BOOLEANS = dict.fromkeys(("yes", "on", "y", "true"), True) | dict.fromk
 FREE_FORM = frozenset({"settings", "overlay"})
 """Fields that are passed to Azure unchanged, so that the type of each value matters."""
 
-_UNITS = {"percent": "%", "gib": "gib"}
-"""Units that may be written although the name of the field already has them."""
+_UNITS = {"percent": {"%": 1}, "gib": {"gib": 1, "gi": 1, "tib": 1024, "ti": 1024}}
+"""Units that a value may have, with their factors, by the unit in the name of the field."""
+_AMOUNT = r"(\d{1,9}(?:\.\d{1,2})?) ?"
+"""With three digits, a point could separate thousands."""
+_WITH_UNIT = re.compile(rf"{_AMOUNT} *([a-z%]+)", re.ASCII)
 _TIMES = {"minutes": 60, "seconds": 1}
-_TIME = re.compile(
-    r"(?:pt)?(?:(\d{1,9}) ?h(?:ours?)?)? ?(?:(\d{1,9}) ?m(?:in(?:utes?)?)?)? ?(?:(\d{1,9}) ?s(?:ec(?:onds?)?)?)?",
-    re.ASCII,
-)
+_TIME_UNITS = {
+    "d(?:ays?)?": 86_400,
+    "h(?:ours?)?": 3600,
+    "m(?:in(?:utes?)?)?": 60,
+    "s(?:ec(?:onds?)?)?": 1,
+}
+_TIME = re.compile("(?:pt)?" + " ?".join(f"(?:{_AMOUNT}{unit})?" for unit in _TIME_UNITS), re.ASCII)
 """A time with units, such as ``1h30m``, ``10 minutes`` or Azure's ``PT10M``, in lower case."""
 
 _INTEGER = re.compile(r"[-+]?(?:0|[1-9]\d{0,17})", re.ASCII)
@@ -80,19 +87,36 @@ def _letters(text: str) -> str:
 def _integer(node: ScalarNode, path: Path, _error: ErrorDetails) -> Json:
     if isinstance(node.value, float):
         return int(node.value) if node.value.is_integer() else None
-    text = node.text.strip()
-    name = next((step for step in reversed(path) if isinstance(step, str)), "")
-    for word, unit in _UNITS.items():
-        if word in name.lower() and text.lower().endswith(unit):
-            text = text[: -len(unit)].rstrip()
-            break
-    for word, seconds in _TIMES.items():
-        found = _TIME.fullmatch(text.lower()) if word in name.lower() else None
-        if found is not None and any(found.groups()):
-            hours, minutes, rest = (int(part or 0) for part in found.groups())
-            count, remainder = divmod(hours * 3600 + minutes * 60 + rest, seconds)
-            return None if remainder else count
-    return int(text) if _INTEGER.fullmatch(text) and not isinstance(node.value, bool) else None
+    text = node.text.strip().lower()
+    if _INTEGER.fullmatch(text):
+        return int(text)
+    amount = _converted(text, unit_of(path))
+    return int(amount) if amount is not None and amount.denominator == 1 else None
+
+
+def unit_of(path: Path) -> str:
+    """Return the unit in the name of a field, in lower case; empty if it has none."""
+    name = next((step.lower() for step in reversed(path) if isinstance(step, str)), "")
+    return next((unit for unit in (*_UNITS, *_TIMES) if unit in name), "")
+
+
+def _converted(text: str, unit: str) -> Fraction | None:
+    """Convert a value with a unit to the unit of its field; None if that is not possible."""
+    if unit in _TIMES and (found := _TIME.fullmatch(text)) and any(found.groups()):
+        parts = zip(found.groups("0"), _TIME_UNITS.values(), strict=True)
+        return Fraction(sum(Fraction(part) * seconds for part, seconds in parts), _TIMES[unit])
+    factors = _UNITS.get(unit, {})
+    found = _WITH_UNIT.fullmatch(text)
+    return Fraction(found[1]) * factors[found[2]] if found and found[2] in factors else None
+
+
+def _number_or_percentage(node: ScalarNode, path: Path, error: ErrorDetails) -> Json:
+    if error["loc"][-1] != "[percentage]":
+        return None
+    percent = _converted(node.text.strip(), "percent")
+    if percent is not None and percent.denominator == 1:
+        return f"{percent}%"
+    return _integer(node, path, error)
 
 
 def _number(node: ScalarNode, _path: Path, _error: ErrorDetails) -> Json:
@@ -140,6 +164,7 @@ _READERS: Mapping[str, Callable[[ScalarNode, Path, ErrorDetails], Json]] = {
     "bool_type": _boolean,
     "model_type": _mapping,
     "model_attributes_type": _mapping,
+    Code.OUT_OF_RANGE: _number_or_percentage,
     Code.LOCATION: _location,
     Code.SUBSCRIPTION_ID: _subscription,
     Code.UNKNOWN_VALUE: _fault_domains,

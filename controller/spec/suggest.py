@@ -7,8 +7,17 @@ from difflib import SequenceMatcher, get_close_matches
 from functools import lru_cache
 
 from controller.spec.model.lookup import SYNONYMS, field_locations, fields_at
-from controller.spec.spelling import YAML_1_1_BOOLEANS
+from controller.spec.spelling import YAML_1_1_BOOLEANS, unit_of
 from controller.spec.yaml.nodes import Node, Path, ScalarNode, SequenceNode, format_path, is_null
+
+_ON_IF_PRESENT = frozenset({("spec", "update"), ("spec", "repair")})
+_IN_UNIT = {
+    "minutes": "convert it to a whole number of minutes",
+    "seconds": "convert it to a whole number of seconds",
+    "gib": "convert it to a whole number of GiB",
+    "percent": "write a whole percentage, such as `30` for 30%",
+}
+"""Hints by the unit of a field. Only removing another unit would change the value."""
 
 
 def describe_value(node: Node | None) -> str:
@@ -33,16 +42,17 @@ def shorten(text: str) -> str:
 @lru_cache(maxsize=1024)
 def closest_field(name: str, known: tuple[str, ...]) -> str:
     """Return the ``known`` field that an unknown one most likely stands for; empty if there is none."""
+    if SYNONYMS.get(name) in known:
+        return SYNONYMS[name]
     by_lower_case = {field.lower(): field for field in known}
     close = get_close_matches(name.lower(), by_lower_case, n=1, cutoff=0.72)
-    if close:
-        return by_lower_case[close[0]]
-    synonym = SYNONYMS.get(name, name)
-    return synonym if synonym in known else ""
+    return by_lower_case[close[0]] if close else ""
 
 
 def suggest_field(name: str, parent: Path, known: tuple[str, ...]) -> str:
     """Suggest the intended field, or where the field belongs."""
+    if name == "enabled" and parent in _ON_IF_PRESENT:
+        return _how_to_switch(parent)
     closest = closest_field(name, known)
     if closest:
         return f"did you mean `{closest}`?"
@@ -62,12 +72,28 @@ def suggest_field(name: str, parent: Path, known: tuple[str, ...]) -> str:
 def suggest_type_fix(expected: str, path: Path, node: Node | None) -> str:
     """Suggest how to change a value to the ``expected`` type; empty if there is no useful suggestion."""
     if isinstance(node, ScalarNode):
+        if path in _ON_IF_PRESENT and node.text.lower() in YAML_1_1_BOOLEANS:
+            return _how_to_switch(path)
         return _fix_scalar(expected, path, node)
     if expected != "a string":
         return ""
     if isinstance(node, SequenceNode) and len(node.items) == 1:
         return "write a single value without brackets"
     return "quote strings that contain braces or brackets"
+
+
+def _how_to_switch(path: Path) -> str:
+    return f"to turn it on, write `{path[-1]}: {{}}`; to turn it off, remove `{path[-1]}`"
+
+
+def _fix_number(expected: str, path: Path, node: ScalarNode) -> str:
+    if unit := unit_of(path):
+        return _IN_UNIT[unit]
+    if node.text.endswith("%"):
+        return "this field does not accept a percentage: convert it to an absolute number"
+    if expected == "an integer":
+        return "write a whole number, in digits only"
+    return "write it in digits, with a point before the decimals"
 
 
 def _fix_scalar(expected: str, path: Path, node: ScalarNode) -> str:
@@ -79,7 +105,7 @@ def _fix_scalar(expected: str, path: Path, node: ScalarNode) -> str:
             return "add a space after the colon"
         return "valid fields: " + ", ".join(fields) if fields else ""
     if expected in {"an integer", "a number"}:
-        return "write it in digits, without separators or a unit"
+        return _fix_number(expected, path, node)
     return f"write `[{node.text}]`" if expected == "a list" else ""
 
 

@@ -60,7 +60,7 @@ _TABLE = (
         "automaticOSUpgradePolicy automaticOSUpgrade enableAutomaticOSUpgrade osUpgradePolicy "
         "autoOSUpgrade",
         "Flexible orchestration does not support automatic OS image upgrades",
-        "remove the line and set `image.version`; VMs that differ from the template are reported",
+        "remove the line and set `image.version`; with `spec.update`, editing it replaces the VMs",
         "To patch the guest OS, use `template.patching`.",
     ),
     UnsupportedParameter(
@@ -73,7 +73,7 @@ _TABLE = (
         Code.UPGRADE_POLICY,
         "upgradePolicy upgradeMode rollingUpgradePolicy upgradePolicyMode",
         "a Flexible scale set does not support upgrade policies",
-        "remove the line; VMs that differ from the template are reported",
+        "remove the line; to replace VMs when their template is edited, use `spec.update`",
     ),
     UnsupportedParameter(
         Code.DEDICATED_HOST,

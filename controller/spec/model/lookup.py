@@ -48,6 +48,12 @@ SYNONYMS = {
     "securityType": "type",
     "diagnosticsProfile": "bootDiagnostics",
     "applicationHealth": "health",
+    "strategy": "update",
+    "updateStrategy": "update",
+    "rollout": "update",
+    "automaticRepairsPolicy": "repair",
+    "gracePeriod": "graceMinutes",
+    "repairAction": "actions",
     "paused": "suspend",
     "regularPercentage": "regularPercentageAboveBase",
 }

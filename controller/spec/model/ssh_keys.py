@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 
 from controller.spec.diagnostics.codes import Code
 from controller.spec.model.base import field_error
@@ -10,6 +11,8 @@ from providers.limits import MIN_RSA_BITS
 
 _SUPPORTED = frozenset({"ssh-ed25519", "ssh-rsa"})
 _TYPE_STARTS = ("ssh-", "ecdsa-sha2-", "sk-ssh-", "sk-ecdsa-")
+_KEY_START = re.compile(r"(?:ssh|ecdsa-sha2)-\S{1,40} AAAA")
+"""Also matches within a word: `cat` joins two keys if the first file does not end with a line break."""
 _SOURCE = "use a line from a `.pub` file, such as `ssh-ed25519 AAAA… you@host`"
 _NEW_KEY = "create a key with `ssh-keygen -t ed25519`, and use the line from its `.pub` file"
 _EXAMPLES = frozenset({"AAAA", "AAAAC3NzaC1lZDI1NTE5AAAAIGV2ZW5rZWVsLWV4YW1wbGUta2V5LW5vdC1yZWFs"})
@@ -35,9 +38,10 @@ def _format_problem(words: list[str]) -> tuple[str, str] | None:
         return "this SSH key is in the format of PuTTY", "convert it with `ssh-keygen -i -f FILE`"
     if not types or len(words) < 2:
         return "this is not an SSH public key", _SOURCE
-    if len([index for index in types if words[index + 1 : index + 2]]) > 1 and types[0] == 0:
+    count = len(_KEY_START.findall(" ".join(words)))
+    if count > 1 and types[0] == 0:
         return (
-            f"the text contains {len(types)} SSH keys",
+            f"the text contains {count} SSH keys",
             "write a separate list entry for each key",
         )
     if types[0] != 0:

@@ -19,6 +19,7 @@ _CONFLICT = re.compile(r"(?:<{7}|\|{7}|>{7})(?: .*)?")
 _TEMPLATE = re.compile(
     r"\{\{[^{}]{0,200}\}\}|\{%[^%]{0,200}%\}|<%[^%]{0,200}%>"  # Helm, Jinja, Go templates, ERB
     r"|\$\{[^{}]{0,200}\}|\$\([A-Za-z_][\w.]{0,200}\)|#\{[^{}]{1,200}\}#"  # envsubst, Terraform, Azure Pipelines
+    r"|<no value>|%!s\(<nil>\)"  # what Go templates print for a missing value
     r"|ENC\[AES256_GCM,"  # sops
 )
 """Lengths are limited, because the time for a long line would otherwise grow with its square."""
