@@ -27,7 +27,7 @@ SKUS_API = "2021-07-01"
 SIZES_KEPT_SECONDS = 30 * 60.0
 
 MAX_SECONDS = 20.0
-"""How long a pass waits for sizes or usage. After that it continues without them."""
+"""How long a pass waits for sizes, usage or the network. After that it continues without them."""
 
 _FEWEST_FAULT_DOMAINS = 1
 _Key: TypeAlias = tuple[str, str]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 import msgspec
 
+from providers.azure.catalog import MAX_SECONDS
 from providers.azure.documents.views import decode
 from providers.azure.documents.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.azure.http.errors import error_of
@@ -93,6 +94,15 @@ class NetworkCache:
         self, connection: Connection, region: str, question: NetworkQuestion
     ) -> NetworkFacts:
         """Read subnets and load balancers. What cannot be read is left out; no error is raised."""
+        try:
+            async with asyncio.timeout(MAX_SECONDS):
+                return await self._read(connection, region, question)
+        except TimeoutError:
+            return NetworkFacts()
+
+    async def _read(
+        self, connection: Connection, region: str, question: NetworkQuestion
+    ) -> NetworkFacts:
         reader = _NetworkReader(connection, region)
         subnets = _distinct(question.subnets)
         balancers = _distinct(balancer_of(pool) for pool in question.pools)

@@ -228,30 +228,50 @@ async def gather_limited(
     hundred fails. With a ``clock``, this includes throttled calls, when Azure allows them again. Waits for all calls before
     it raises the first error, so that none continues afterwards.
     """
-    gate = asyncio.Semaphore(MAX_PARALLEL)
-
-    async def one(name: str) -> T:
-        async with gate:
-            return await read(name)
-
-    async def attempt(these: Iterable[str]) -> list[T | BaseException]:
-        return await asyncio.gather(*(one(name) for name in these), return_exceptions=True)
-
-    answers = await attempt(names)
+    answers = await _attempt(read, names)
     for _ in range(MAX_REPEATS):
         failed = [at for at, answer in enumerate(answers) if isinstance(answer, _REPEATED)]
         if not failed or 2 * len(failed) > len(names):
             break
         if not await _wait_for_limits((answers[at] for at in failed), clock):
             break
-        for at, answer in zip(failed, await attempt(names[at] for at in failed), strict=True):
+        repeated = await _attempt(read, [names[at] for at in failed])
+        for at, answer in zip(failed, repeated, strict=True):
             answers[at] = answer
+        if len(repeated) > MAX_PARALLEL and all(isinstance(one, Transient) for one in repeated):
+            break
     found: list[T] = []
     for answer in answers:
         if isinstance(answer, BaseException):
             raise answer
         found.append(answer)
     return found
+
+
+async def _attempt(
+    read: Callable[[str], Awaitable[T]], names: Sequence[str]
+) -> list[T | BaseException]:
+    """Call ``read`` once for each name. Return the results and errors.
+
+    After more than ``MAX_PARALLEL`` failures in a row, the remaining names get the same error without a request: if Azure has
+    stopped answering, each would wait for its timeout.
+    """
+    gate = asyncio.Semaphore(MAX_PARALLEL)
+    in_a_row: list[Transient] = []
+
+    async def one(name: str) -> T | Transient:
+        async with gate:
+            if len(in_a_row) > MAX_PARALLEL:
+                return in_a_row[-1]
+            try:
+                found = await read(name)
+            except Transient as error:
+                in_a_row.append(error)
+                return error
+            in_a_row.clear()
+            return found
+
+    return await asyncio.gather(*(one(name) for name in names), return_exceptions=True)
 
 
 async def _wait_for_limits(failed: Iterable[T | BaseException], clock: Clock | None) -> bool:

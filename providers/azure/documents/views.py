@@ -120,7 +120,7 @@ def decode(body: bytes, shape: type[T]) -> T:
     try:
         with without_gc():
             return msgspec.json.decode(body, type=shape)
-    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise Transient(
             "TornAnswer", f"Azure's answer is incomplete or has an unexpected format: {error}"
         ) from error

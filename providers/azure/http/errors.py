@@ -1,12 +1,14 @@
 """Turns an answer of Azure that is not a success into an error of ``providers.errors``.
 
 Status, code and text count together, because one code can mean several things: ``OperationNotAllowed`` is a quota,
-a VM that is being deleted, or a disk in use. An unknown code becomes ``Rejected``, which stops only one action.
+a VM that is being deleted, or a disk in use. An unknown code becomes ``Rejected``, which stops only one action,
+unless its status is that of a server error.
 """
 
 from __future__ import annotations
 
 import re
+from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from providers.azure.http.responses import fault_of
@@ -34,7 +36,9 @@ def error_of(answer: Answer, *, mutation: bool, now: datetime) -> ProviderError:
     """
     fault = fault_of(answer)
     row = row_for(fault)
-    kind = row.kind if row and row.kind else Rejected
+    # Proxies have statuses of their own, such as 524, for a request that they have passed on.
+    unknown = OutcomeUnknown if fault.status >= HTTPStatus.INTERNAL_SERVER_ERROR else Rejected
+    kind = row.kind if row and row.kind else unknown
     code = row.code if row and row.code else fault.code
     if kind is Throttled:
         return Throttled(code, fault.message, until=retry_at(answer.headers, fault, now))

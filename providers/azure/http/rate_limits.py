@@ -101,7 +101,8 @@ class _Bucket:
         # Requests that were sent at the same time are refused at the same time, and count as one refusal.
         if now >= self.blocked_until:
             self.refusals += 1
-        pause = min(2.0 ** (self.refusals - 1), MAX_BACKOFF_SECONDS)
+        # Larger exponents do not change the result, and could overflow.
+        pause = min(2.0 ** min(self.refusals - 1, 16), MAX_BACKOFF_SECONDS)
         self.blocked_until = max(self.blocked_until, now + max(seconds, pause))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import zlib
 from typing import TYPE_CHECKING
 
 from aiohttp import (
@@ -32,6 +33,9 @@ MAX_ANSWER_BYTES = 64 * 1024 * 1024
 
 READS = frozenset({"GET", "HEAD"})
 
+_TOO_LONG = f"the answer has more than {MAX_ANSWER_BYTES:,} bytes"
+_ZLIB_FORMATS = {"gzip": 16 + zlib.MAX_WBITS, "deflate": -zlib.MAX_WBITS}
+
 
 def http_transport(ca_file: str | None) -> AsyncHttpTransport[HttpRequest, AsyncHttpResponse]:
     """A transport that trusts this CA, or the system's. Call this within an event loop."""
@@ -46,9 +50,10 @@ def http_transport(ca_file: str | None) -> AsyncHttpTransport[HttpRequest, Async
 
 def _session(ca_file: str | None) -> ClientSession:
     # With a CA file, the SDK would read it and open a connection for each request; here both happen once.
-    connector = TCPConnector(ssl=ssl.create_default_context(cafile=ca_file)) if ca_file else None
+    trusted = ssl.create_default_context(cafile=ca_file) if ca_file else True
     return ClientSession(
-        connector=connector,
+        # Callers limit the requests of each region. One that does not answer would use up a limit for all of them.
+        connector=TCPConnector(ssl=trusted, limit=0),
         auto_decompress=False,
         cookie_jar=DummyCookieJar(),
         middlewares=(_send_once, _limit_answer),
@@ -70,15 +75,17 @@ async def _send_once(request: ClientRequest, handler: ClientHandlerType) -> Clie
 async def _limit_answer(request: ClientRequest, handler: ClientHandlerType) -> ClientResponse:
     """Stop reading an answer that is longer than any of Azure's."""
     response = await handler(request)
-    response.content = _LimitedBody(response.content)  # type: ignore[assignment]  # has all that readers use
+    encoding = response.headers.get("Content-Encoding", "").lower()
+    response.content = _LimitedBody(response.content, encoding)  # type: ignore[assignment]  # has all that readers use
     return response
 
 
 class _LimitedBody:
     """The body of an answer, up to ``MAX_ANSWER_BYTES``."""
 
-    def __init__(self, body: StreamReader) -> None:
+    def __init__(self, body: StreamReader, encoding: str) -> None:
         self._body = body
+        self._encoding = encoding
 
     async def read(self) -> bytes:
         """Read the whole body, as the SDK does. Raises ``ClientPayloadError`` beyond the limit."""
@@ -87,9 +94,22 @@ class _LimitedBody:
         while part := await self._body.readany():
             left -= len(part)
             if left < 0:
-                raise ClientPayloadError(f"the answer has more than {MAX_ANSWER_BYTES:,} bytes")
+                raise ClientPayloadError(_TOO_LONG)
             parts.append(part)
-        return b"".join(parts)
+        body = b"".join(parts)
+        if self._encoding in _ZLIB_FORMATS:
+            _check_compressed(body, self._encoding)
+        return body
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._body, name)
+
+
+def _check_compressed(body: bytes, encoding: str) -> None:
+    """Raise ``ClientPayloadError`` if a compressed body is damaged or too long. The SDK checks neither."""
+    try:
+        plain = zlib.decompressobj(_ZLIB_FORMATS[encoding]).decompress(body, MAX_ANSWER_BYTES + 1)
+    except zlib.error as error:
+        raise ClientPayloadError(f"the answer cannot be decompressed: {error}") from error
+    if len(plain) > MAX_ANSWER_BYTES:
+        raise ClientPayloadError(_TOO_LONG)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import gzip
 import json
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from typing import TypeVar
 
 import pytest
@@ -159,15 +161,17 @@ def test_refused_connection_sent_nothing() -> None:
     clock = FakeClock()
     options = ConnectionOptions(Rates(clock), clock)
 
-    async def create() -> None:
-        provider = AzureProvider(Endpoint("http://127.0.0.1:1"), options)
+    async def create(port: int) -> None:
+        provider = AzureProvider(Endpoint(f"http://127.0.0.1:{port}"), options)
         try:
             await provider.create(REF, a_request())
         finally:
             await provider.close()
 
-    with pytest.raises(Transient, match="no connection to Azure"):
-        run(create())
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
+        with pytest.raises(Transient, match="no connection to Azure"):
+            run(create(not_listening.getsockname()[1]))
 
 
 def test_closed_provider_can_be_reopened() -> None:
@@ -191,3 +195,56 @@ def test_closed_provider_can_be_reopened() -> None:
     run(delete())
     run(delete())
     assert len(handler.requests) == 2
+
+
+def compressed(status: str, body: bytes) -> RawServer:
+    """A server that says that this body is compressed."""
+    head = f"HTTP/1.1 {status}\r\nContent-Encoding: gzip\r\nContent-Length: {len(body)}\r\n\r\n"
+    return RawServer(head.encode() + body)
+
+
+@pytest.mark.slow(seconds=0.4)
+def test_compressed_answers_have_the_same_limit() -> None:
+    """A small answer that is longer than the limit when it is decompressed is an error."""
+    server = compressed("200 OK", gzip.compress(b"{}" + b" " * 2**26, compresslevel=1))
+    with pytest.raises(Transient, match="more than 67,108,864 bytes"):
+        call_provider(server, lambda provider: provider.protected_instances(REF, ["web-000001"]))
+
+
+def test_damaged_compression_is_a_lost_body() -> None:
+    """If a body cannot be decompressed, a read has failed, and a change with the status 202 is accepted."""
+    with pytest.raises(Transient):
+        call_provider(compressed("200 OK", b"{}{}"), lambda provider: provider.observe(REF))
+    server = compressed("202 Accepted", b"{}{}")
+    call_provider(server, lambda provider: provider.delete(REF, ["web-000001"]))
+
+
+def test_silent_requests_leave_connections_to_others() -> None:
+    """While a hundred requests wait for their answers, one for another scale set is sent and answered."""
+    silent: list[asyncio.StreamWriter] = []
+    all_wait = asyncio.Event()
+
+    async def answer_deletions(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if (await reader.readuntil(b"\r\n\r\n")).startswith(b"DELETE"):
+            writer.write(ACCEPTED)
+            writer.close()
+            return
+        silent.append(writer)
+        if len(silent) == 100:
+            all_wait.set()
+
+    async def delete_meanwhile(provider: AzureProvider) -> None:
+        far = replace(REF, name="far", location="northeurope")
+        reads = (provider.protected_instances(far, ["far-000001"]) for _ in range(100))
+        waiting = asyncio.gather(*reads)
+        try:
+            await all_wait.wait()
+            async with asyncio.timeout(20):
+                await provider.operate(REF, "web-000001", SingleDelete())
+        finally:
+            waiting.cancel()
+            await asyncio.gather(waiting, return_exceptions=True)
+            for writer in silent:
+                writer.close()
+
+    call_provider(answer_deletions, delete_meanwhile)

@@ -102,6 +102,9 @@ FAULTS: dict[str, tuple[Reply | Exception, type[ProviderError], type[ProviderErr
     "502": (Reply(502, b"<html>"), Transient, OutcomeUnknown),
     "503": (Reply(503, b"", RETRY_AFTER), Transient, OutcomeUnknown),
     "504": (an_error(504, "GatewayTimeout"), Transient, OutcomeUnknown),
+    "524 of a proxy": (Reply(524, b"<html>"), Transient, OutcomeUnknown),
+    "502 in Latin-1": (Reply(502, b'{"message": "ung\xfcltig"}'), Transient, OutcomeUnknown),
+    "429 without a number": (Reply(429, None, {"Retry-After": "NaN"}), Throttled, Throttled),
 }
 
 
