@@ -53,7 +53,7 @@ class WorkQueue:
     admits and charges it. ``lane`` names the resource that an entry shares with others. While the
     first entry of a lane waits, later ones wait too, so that an expensive entry is not overtaken
     forever. At most a quarter of the ``workers`` get failing fleets, so fleets that wait for a throttled
-    platform do not block the others.
+    platform do not block the others. Beyond that, up to half of them get the first failing fleet of each other region.
 
     ``shares`` names what an entry depends on, such as its region, so that some workers always remain for the
     others if one region does not answer. With the share 1, entries that depend on the same thing get another
@@ -161,14 +161,14 @@ class WorkQueue:
         return [entry for _, entry in first.values()]
 
     def _due(self, now: float) -> Iterator[QueueEntry]:
-        failing = sum(entry.failing for entry in self._running.values())
+        failing = [self._shares(entry) for entry in self._running.values() if entry.failing]
         used = Counter(name for entry in self._running.values() for name in self._shares(entry))
         free = self._workers - len(self._running)
         for entry in self._waiting.values():
             if entry.due > now or entry.key in self._running:
                 continue
-            must_wait = entry.failing and failing >= self._max_failing
-            if must_wait:
+            is_full = entry.failing and len(failing) >= self._max_failing
+            if is_full and (self._shares(entry) in failing or len(failing) >= free):
                 continue
             for name, n in self._shares(entry).items():
                 if used.get(name, 0) * n >= free:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from providers.errors import Transient
+from providers.errors import Forbidden, Transient
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     RecordingProvider,
@@ -81,3 +81,38 @@ def test_other_regions_are_not_delayed(kind: type[RecordingProvider]) -> None:
 
     _, seconds = run_daemon(script, around=kind)
     assert seconds < 30
+
+
+@dataclass(eq=False)
+class SilentListsAndOneRefusal(SilentLists):
+    """In addition, the next observation of another region is refused if ``refuses`` is set."""
+
+    refuses: bool = False
+
+    async def observe(
+        self,
+        ref: ScaleSetRef,
+        names: Sequence[str] | None = None,
+        leftovers: OrphanQuery | None = None,
+    ) -> ScaleSetSnapshot:
+        if self.refuses and ref.location != SILENT:
+            self.refuses = False
+            raise Forbidden("ExpiredAuthenticationToken", "expired")
+        return await super().observe(ref, names, leftovers)
+
+
+def test_retries_of_other_regions_are_not_delayed() -> None:
+    """A fleet whose pass has failed once does not queue behind the failing fleets of another region."""
+
+    async def script(setup: DaemonSetup) -> float:
+        far = [far_fleet(number) for number in range(40)]
+        setup.daemon.accept(accepted_specs(fleet_named("web", 3), *far))
+        await setup.clock.sleep(1200)
+        assert isinstance(setup.provider, SilentListsAndOneRefusal)
+        setup.provider.refuses = True
+        await setup.until(lambda: setup.state("web").failures > 0)
+        started = setup.clock.elapsed
+        await setup.until(lambda: setup.state("web").failures == 0)
+        return setup.clock.elapsed - started
+
+    assert run_daemon(script, around=SilentListsAndOneRefusal)[1] < 45
