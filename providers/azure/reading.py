@@ -259,7 +259,7 @@ async def _attempt(
     gate = asyncio.Semaphore(MAX_PARALLEL)
     in_a_row: list[Transient] = []
 
-    async def one(name: str) -> T | Transient:
+    async def one(name: str) -> T | BaseException:
         async with gate:
             if len(in_a_row) > MAX_PARALLEL:
                 return in_a_row[-1]
@@ -271,7 +271,7 @@ async def _attempt(
             in_a_row.clear()
             return found
 
-    return await asyncio.gather(*(one(name) for name in names), return_exceptions=True)
+    return list(await asyncio.gather(*(one(name) for name in names), return_exceptions=True))
 
 
 async def _wait_for_limits(failed: Iterable[T | BaseException], clock: Clock | None) -> bool:

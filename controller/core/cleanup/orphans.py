@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup import owned_by_deleted
 from controller.core.model import tags
 from controller.core.model.observed import MAX_SERIAL
+from controller.core.safety.limits import is_observe_only
 from providers.base import OrphanKind, OrphanQuery, ProvisioningState
 
 if TYPE_CHECKING:
@@ -96,11 +97,11 @@ def orphan_names(fleet: Fleet, observed: Observed) -> OrphanNames | None:
 
 
 def names_to_search(fleet: Fleet, observed: Observed) -> OrphanNames | None:
-    """Names to search for VMs that the list lacks; None if no VM may be created.
+    """Names to search for VMs that the list lacks; None if no VM may be created or deleted.
 
     If the scale set has lost its tags, its serial numbers are unknown, and VMs with any number may exist.
     """
-    if fleet.suspended or fleet.absent or not observed.exists:
+    if is_observe_only(fleet) or not observed.exists:
         return None
     present = frozenset(member.name.lower() for member in observed.members)
     return orphan_names(fleet, observed) or OrphanNames(fleet.name, MAX_SERIAL + 1, present)

@@ -12,17 +12,23 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup import orphans
+from controller.core.model import tags
 from controller.core.model.serials import (
     member_name,
     missing_names,
     read_open_serials,
     seen_names,
+    serial_of,
 )
 from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.cleanup.orphans import OrphanNames
     from controller.core.model.observed import Memory, Observed
     from controller.spec.values import Fleet
+    from providers.base import OrphanedResource, OrphanQuery
 
 MAX_NAMES = 1000
 """How many serial numbers that were assigned between two observations are read by name: a full scale set."""
@@ -39,9 +45,51 @@ def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str
     """Return the names to read before planning: VMs that may be missing in the list or already deleted."""
     listed = {member.name.lower() for member in observed.members}
     since = (member_name(fleet.name, number) for number in _serials_since(fleet, observed, memory))
-    unlisted = (name for name in (*(memory.members or ()), *since) if name.lower() not in listed)
+    known = fleet.adopt if memory.members is None else memory.members
+    unlisted = (name for name in (*known, *since) if name.lower() not in listed)
     names = (*missing_names(fleet, observed), *_deleting(observed), *unlisted)
     return tuple({name.lower(): name for name in names}.values())
+
+
+def search_query(searched: OrphanNames, memory: Memory) -> OrphanQuery:
+    """Return which NICs and disks to list. Until the complete fleet is known, its VMs may have any earlier name."""
+    query = orphans.orphan_query(searched)
+    return replace(query, prefix="") if memory.all_known_below is None else query
+
+
+def names_after_search(
+    fleet: Fleet,
+    observed: Observed,
+    memory: Memory,
+    searched: OrphanNames,
+    found: Sequence[OrphanedResource],
+) -> tuple[str, ...]:
+    """Return the names to read after a search for NICs and disks: VMs that have some, and are not in the list.
+
+    Azure's lists can all be incomplete for a while. If the search is, these are all VMs that may exist.
+    """
+    if memory.all_known_below is not None:
+        return orphans.unlisted_owners(searched, found)
+    searches = [replace(searched, fleet=name) for name in _fleet_names(fleet, observed, found)]
+    names = [name for one in searches for name in orphans.unlisted_owners(one, found)]
+    shows_any = any(one.owner(resource) for one in searches for resource in found)
+    is_complete = shows_any and all(
+        orphans.is_search_complete(one, observed, found) for one in searches
+    )
+    may_change = observed.owned or (fleet.replicas > 0 and not fleet.absent)
+    if may_change and not is_complete:
+        for one in searches:
+            names += recent_names(replace(fleet, name=one.fleet), observed, memory)
+    return tuple(dict.fromkeys(names))
+
+
+def _fleet_names(fleet: Fleet, observed: Observed, found: Sequence[OrphanedResource]) -> list[str]:
+    """Return the name of the fleet, and earlier ones that its scale set, VMs and disks show. VMs keep theirs."""
+    set_tags = observed.scale_set.tags if observed.scale_set else {}
+    vms = [one.name for one in observed.owned if tags.ADOPTED not in one.instance.tags]
+    vms += [one.name.partition("_")[0] for one in found if tags.is_owned(fleet.ref, one.tags)]
+    earlier = (name.rpartition("-")[0] for name in vms if serial_of(name))
+    return sorted({fleet.name, set_tags.get(tags.FLEET) or fleet.name, *earlier})
 
 
 def recent_names(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str, ...]:

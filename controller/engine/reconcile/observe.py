@@ -52,7 +52,7 @@ class FleetObservation:
     """The result of observing a fleet, and the updated memory.
 
     ``unconfirmed`` is set if VMs may exist that the list does not show, because the search for them failed with this
-    error. No VM may be created then.
+    error. No VM may be created or deleted then.
     """
 
     observed: Observed
@@ -109,7 +109,8 @@ async def _with_orphans(
     """
     names_to_search = orphans.names_to_search(fleet, observation.observed)
     now = clock.now
-    if names_to_search is None:
+    is_known = observation.memory.all_known_below is not None
+    if names_to_search is None or (fleet.absent and is_known):
         return observation
     searched_now = replace(observation, memory=replace(observation.memory, orphans_searched_at=now))
     if not orphans.is_search_due(fleet, observation.observed, observation.memory, now):
@@ -121,7 +122,7 @@ async def _with_orphans(
     try:
         updated, listed = await _search(fleet, provider, clock, searched_now, names_to_search)
     except ProviderError as error:
-        if observation.memory.all_known_below is not None:
+        if is_known:
             return searched_now
         return replace(observation, unconfirmed=error)
     if listed is None:
@@ -143,17 +144,11 @@ async def _search(
     """
     listed: tuple[OrphanedResource, ...] | None = None
     with suppress(Forbidden, Rejected):
-        listed = (
-            await provider.observe(fleet.ref, (), orphans.orphan_query(names_to_search))
-        ).orphans
-    names = orphans.unlisted_owners(names_to_search, listed or ())
-    # Azure's lists can all be incomplete for a while. Before VMs are created again, they are read by name.
-    if listed is None or (
-        fleet.replicas > 0
-        and not orphans.is_search_complete(names_to_search, observation.observed, listed)
-    ):
-        recent = unlisted.recent_names(fleet, observation.observed, observation.memory)
-        names = tuple(dict.fromkeys((*names, *recent)))
+        query = unlisted.search_query(names_to_search, observation.memory)
+        listed = (await provider.observe(fleet.ref, (), query)).orphans
+    names = unlisted.names_after_search(
+        fleet, observation.observed, observation.memory, names_to_search, listed or ()
+    )
     updated = replace(
         observation, memory=replace(observation.memory, all_known_below=names_to_search.floor)
     )

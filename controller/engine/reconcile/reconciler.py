@@ -171,7 +171,7 @@ async def _plan(
     observed, planned = await without_protected(
         fleet, provider, clock, observed, observation.memory, planned
     )
-    if observation.unconfirmed and planned.creates:
+    if observation.unconfirmed and (planned.creates or planned.deletes):
         raise observation.unconfirmed
     return replace(
         initial,

@@ -221,7 +221,7 @@ def test_process_searches_every_ten_minutes() -> None:
         clock.advance(seconds)
         report = run(run_pass(web(2), searching, clock, memory=memory))
         memory = report.memory
-        counts.append(sum(bool(one.prefix) for one in searching.searches))
+        counts.append(sum(not one.named for one in searching.searches))
     assert counts == [1, 1, 1, 2]
 
 
@@ -248,7 +248,7 @@ def test_complete_fleet_is_searched_within_an_hour() -> None:
         clock.advance(seconds)
         report = run(run_pass(web(4), searching, clock, memory=memory))
         memory = report.memory
-        counts.append(sum(bool(one.prefix) for one in searching.searches))
+        counts.append(sum(not one.named for one in searching.searches))
     assert counts == [0, 0, 1, 2]
     assert report.plan is not None
     assert any(f"{gone}_OsDisk" in note for note in report.plan.notes)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.core.model import tags
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.reconciler import run_pass
+from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Rejected
 from tests.engine.reconcile.altered_provider import AlteredProvider
@@ -238,3 +240,65 @@ def test_unreadable_vms_are_not_missing() -> None:
     )
     assert (report.plan, report.outcomes) == (None, ())
     assert isinstance(report.error, Forbidden)
+
+
+def with_lagging_lists(provider: SimulatedProvider, kept: int) -> AlteredProvider:
+    """A provider whose lists show only the first VMs, and no network interfaces or disks."""
+    return AlteredProvider(
+        with_short_lists(provider, kept),
+        lambda snapshot, _: replace(snapshot, orphans=snapshot.orphans and ()),
+    )
+
+
+@pytest.mark.parametrize("search", ["fails", "is empty"])
+@pytest.mark.parametrize(
+    "smaller",
+    [web(2), web(0), web(14, absent=True, deletion_policy=DeletionPolicy.DELETE)],
+    ids=["two", "none", "absent"],
+)
+def test_short_lists_replace_no_approval(smaller: Fleet, search: str) -> None:
+    """A deletion that waits for approval is not made by a new process whose list shows so few VMs that it looks small."""
+    provider = converged_provider(web(14))
+    assert run(all_passes(smaller, provider)).reports[0].awaits_approval
+    provider.region.clock.advance(3600)
+    short = with_lagging_lists(provider, 8)
+    faulty = NoSearchProvider(short) if search == "fails" else short
+    report = run(run_pass(smaller, faulty, provider.region.clock))
+    assert names(report.outcomes, Verb.DELETE) == []
+    assert report.awaits_approval or report.error
+
+
+@pytest.mark.parametrize("lists", [with_short_lists, with_lagging_lists])
+@pytest.mark.parametrize("kept", [0, 2])
+def test_renamed_fleets_are_not_doubled(
+    kept: int, lists: Callable[[SimulatedProvider, int], AlteredProvider]
+) -> None:
+    """A new process finds VMs that the list lacks although they have the earlier name of their fleet."""
+    provider = converged_provider(web(6))
+    renamed = replace(web(6), name="shop")
+    run(all_passes(renamed, provider))
+    report = run(run_pass(renamed, lists(provider, kept), provider.region.clock))
+    assert report.plan is not None
+    assert report.plan.creates == ()
+
+
+def test_adopted_vms_are_read_by_name() -> None:
+    """A new process finds the VMs in ``spec.adopt`` although the list lacks them."""
+    provider = converged_provider(web(2, name="old"))
+    sets, key = provider.region.world.sets, REF.id.lower()
+    unused = {tags.SERIALS: "1/1", tags.FLEET: "web"}
+    sets[key] = replace(sets[key], tags={**sets[key].tags, **unused})
+    fleet = web(2, adopt=("old-000001", "old-000002"))
+    report = run(run_pass(fleet, with_short_lists(provider, 0), provider.region.clock))
+    assert report.plan is not None
+    assert report.plan.creates == ()
+
+
+def test_disks_show_earlier_names() -> None:
+    """If a renamed fleet has grown and its list is empty, the owner tags of disks lead to its older VMs."""
+    provider = converged_provider(web(2))
+    renamed = replace(web(4), name="shop")
+    run(all_passes(renamed, provider))
+    report = run(run_pass(renamed, with_short_lists(provider, 0), provider.region.clock))
+    assert report.plan is not None
+    assert report.plan.creates == ()

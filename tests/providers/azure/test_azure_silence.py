@@ -11,7 +11,7 @@ from providers.azure.http.pipeline import ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Limit, LimitScope, Rates
 from providers.azure.http.transport import READ_SECONDS
 from providers.azure.provider import AzureProvider
-from providers.base import NetworkQuestion
+from providers.base import NetworkFacts, NetworkQuestion
 from providers.errors import Throttled, Transient
 from providers.simulated.model.clock import VirtualClock
 from tests.harness.fakes.fake_arm import ARM, NOW, FakeClock, FakeTransport, Reply
@@ -56,8 +56,7 @@ def test_silent_network_is_left_out() -> None:
     question = NetworkQuestion((subnet,))
     catalog = run_in_time_of(clock, provider.catalog(REF.subscription, REF.location, question))
     assert clock.elapsed < 21
-    assert catalog.network is not None
-    assert not (catalog.network.subnets or catalog.network.missing)
+    assert catalog.network == NetworkFacts()
 
 
 def test_throttling_may_last_for_days() -> None:
