@@ -98,5 +98,8 @@ output principalId string = identity.outputs.principalId
 @description('Value of AZURE_CLIENT_ID in the workflow for pull requests. Empty without a repository.')
 output pullRequestClientId string = empty(pullRequestRepository) ? '' : pullRequestIdentity.outputs.clientId
 
+@description('Object ID of the identity for pull requests, for permissions.bicep in other subscriptions. Empty without a repository.')
+output pullRequestPrincipalId string = empty(pullRequestRepository) ? '' : pullRequestIdentity.outputs.principalId
+
 @description('Value of --lease or EVENKEEL_LEASE. Empty without a storage account.')
 output lease string = empty(leaseAccountName) ? '' : 'https://${leaseAccountName}.blob.${environment().suffixes.storage}/${leaseContainerName}'

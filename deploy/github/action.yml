@@ -53,7 +53,8 @@ runs:
         category: evenkeel
     - name: Plan
       id: plan
-      if: inputs.provider != '' || inputs.observed != ''
+      # Also runs if the only errors are paths without specs, to name the fleets whose specs were removed.
+      if: always() && steps.validate.outputs.plannable == 'true' && (inputs.provider != '' || inputs.observed != '')
       shell: bash
       env:
         EVENKEEL_PATHS: ${{ inputs.paths }}

@@ -14,6 +14,12 @@ evenkeel validate --format sarif "${paths[@]}" > "$sarif" 2> /dev/null || true
 evenkeel validate --color never "${paths[@]}" > "$text" 2> /dev/null || true
 
 echo "sarif=$sarif" >> "$GITHUB_OUTPUT"
+# EK0001 and EK0003: a path does not exist or has no specs, as after the removal of the last one.
+errors=$(grep -c '^error\[' "$text" || true)
+without_specs=$(grep -c '^error\[EK000[13]\]' "$text" || true)
+if ((code == 0 || (errors > 0 && errors == without_specs))); then
+  echo "plannable=true" >> "$GITHUB_OUTPUT"
+fi
 if [[ -s $text ]]; then
   echo "errors=$text" >> "$GITHUB_OUTPUT"
   {

@@ -174,6 +174,20 @@ def test_removed_specs_are_shown(runner: Runner) -> None:
     assert "**db**: its spec has been removed from specs/" in runner.summary
 
 
+def test_removal_of_the_last_spec_is_shown(runner: Runner) -> None:
+    """Without any spec the validation fails, and the comment names the fleet that loses its spec."""
+    repository = Repository(runner.shell.folder)
+    repository.commit(web=3)
+    repository.git("rm", "--quiet", "-r", "specs")
+    repository.git("commit", "--quiet", "--message", "tidy")
+    runner.variables.update(_PULL_REQUEST)
+    ran = runner.run_action(**SIMULATED)
+    assert (ran["Validate"].returncode, ran["Comment"].stdout) == (1, "created comment\n")
+    text = runner.api.comments[2]["body"]
+    assert "**web**: its spec has been removed from specs/" in text
+    assert "No changes" not in text
+
+
 def test_unknown_base_is_reported(runner: Runner) -> None:
     """If the base cannot be read, the plan says that removed specs are not shown."""
     Repository(runner.shell.folder).commit(web=3)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.cli.terminal.exit_codes import CommandError
 from controller.core.desired.accepted_specs import key_of
 from controller.core.desired.claims import is_forgotten_at_once, removal_words
+from controller.core.desired.labels import unique_labels
 from controller.formats.views.plan_rows import Unplanned
 from controller.sources.base import SourceErrorCode, SourceReadError
 from controller.sources.files.links import nearest_directory
@@ -28,20 +29,20 @@ def removed_specs(commit: str, paths: Sequence[str], specs: Loaded) -> tuple[Unp
 
     A fleet is its scale set: a renamed fleet with the same scale set keeps its spec.
     """
-    present = {key_of(fleet): fleet.name for fleet in specs.fleets}
-    names, broken = set(present.values()), {one.name for one in specs.broken}
-    keys = {*present, *(one.scale_set_id for one in specs.broken)}
+    before = {key_of(fleet): (fleet, path) for path in paths for fleet in _fleets_in(commit, path)}
+    labels = unique_labels({key: fleet.name for key, (fleet, _) in before.items()})
+    keys = {*map(key_of, specs.fleets), *(one.scale_set_id for one in specs.broken)}
+    # Only a spec that is not for one of the earlier scale sets can be the edited spec of another fleet with its name.
+    moved = {fleet.name for fleet in specs.fleets if key_of(fleet) not in before}
+    broken = {one.name for one in specs.broken if one.scale_set_id not in before}
     return tuple(
         Unplanned(
-            fleet.name,
-            _moved_words(fleet) if fleet.name in names else removal_words(fleet, path),
+            labels[key],
+            _moved_words(fleet) if fleet.name in moved else removal_words(fleet, path),
             removed=True,
         )
-        for path in paths
-        for fleet in _fleets_in(commit, path)
-        if key_of(fleet) not in keys
-        and fleet.name not in broken
-        and not is_forgotten_at_once(fleet)
+        for key, (fleet, path) in before.items()
+        if key not in keys and fleet.name not in broken and not is_forgotten_at_once(fleet)
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 import pytest
@@ -66,3 +67,16 @@ def test_unusable_base(shell: Shell, options: tuple[str, ...], code: int, messag
     Repository(shell.folder).commit(web=3)
     ran = shell.run("reconcile", "specs", *options)
     assert (ran.code, message in ran.err) == (code, True), ran.err
+
+
+@pytest.mark.parametrize("field", ["replicas", "replica"])
+def test_one_of_equally_named_fleets_is_removed(shell: Shell, field: str) -> None:
+    """The fleet is named with its group, and another one with its name, valid or not, does not count as its spec."""
+    staging = shell.folder / "specs" / "staging.yaml"
+    write(staging, re.sub(r"resourceGroup: .*", "resourceGroup: staging", spec("web")))
+    base = Repository(shell.folder).commit(web=3)
+    staging.unlink()
+    write(shell.folder / "specs" / "web.yaml", spec("web").replace("replicas:", f"{field}:"))
+    (removed,) = shell.run(*PLAN, "--base", base, "-o", "json").document["removed"]
+    assert removed["fleet"] == "staging/web"
+    assert "its spec has been removed" in removed["why"]
