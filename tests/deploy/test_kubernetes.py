@@ -147,3 +147,9 @@ def test_settings_are_options(path: Path) -> None:
     used = set(re.findall(r"\b(EVENKEEL_\w+)=", path.read_text(encoding="utf-8")))
     assert used
     assert used - known == set()
+
+
+def test_git_sync_can_use_ssh() -> None:
+    """git-sync runs as the user of its image, because ssh refuses to run as one that is not in /etc/passwd."""
+    [sidecar] = [one for one in pod("git-sync")["containers"] if one["name"] == "git-sync"]
+    assert (pod("git-sync")["securityContext"] | sidecar["securityContext"])["runAsUser"] == 65533

@@ -34,6 +34,8 @@ spec:
             limits:
               memory: 256Mi
           securityContext:
+            # The user of this image. ssh does not run as a user that is not in /etc/passwd.
+            runAsUser: 65533
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:
