@@ -267,6 +267,7 @@ class Controller:
     ``id`` is the same for processes that exclude each other by locks or leases; ``is_shared`` if they run on several hosts.
     ``is_lasting``: it is a daemon, and records that it manages the fleet. ``edited_at`` is when it last saw the spec
     change; None if it has not since its start. ``older_revisions`` are ancestors of the revision in use.
+    ``is_converging``: it is a command that makes several passes, and records that until it ends.
     """
 
     id: str
@@ -275,6 +276,7 @@ class Controller:
     is_lasting: bool = False
     edited_at: datetime | None = None
     older_revisions: frozenset[str] = frozenset()
+    is_converging: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,6 +21,7 @@ from controller.cli.terminal.exit_codes import Exit
 from controller.cli.terminal.screen import shorten
 from controller.core.later_steps import with_later_steps
 from controller.core.safety.approvals import is_token_of
+from controller.engine.lease.manager_record import end_command
 from controller.engine.reconcile.converge import converge
 from controller.engine.reconcile.reconciler import reconcile_once
 from controller.sources.files.spec_files import STANDARD_INPUT
@@ -134,7 +135,8 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
 
     lease = request.leasing.settings(request.source, "reconcile")
     if request.source.provider == "azure":
-        fleets = [replace(fleet, controller=this_controller(lease)) for fleet in fleets]
+        own = replace(this_controller(lease), is_converging=request.until_converged)
+        fleets = [replace(fleet, controller=own) for fleet in fleets]
     with (
         open_provider(request.source, mutation_seconds=mutation_seconds(lease)) as composition,
         recorded(request.recording(fleets), composition, request.printer) as wrap_provider,
@@ -175,7 +177,7 @@ def _until_converged(
     with progress(named, printer.err, printer.message, leases.composition.clock.now) as note:
 
         async def all_passes(fenced: Composition) -> Convergence:
-            return await converge(
+            found = await converge(
                 fleets,
                 fenced.provider,
                 fenced.clock,
@@ -183,6 +185,8 @@ def _until_converged(
                 on_pass=_with_log(printer, note),
                 wrap_provider=wrap_provider,
             )
+            await end_command(fleets, found.reports, fenced.provider, fenced.clock, wrap_provider)
+            return found
 
         ended = leases.run(all_passes)
     return Result(tuple(fleets), ended.reports, dry_run=False, ended=ended)

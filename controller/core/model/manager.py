@@ -16,16 +16,19 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
-    from controller.spec.values import Fleet
+    from controller.spec.values import Controller, Fleet
 
 VALID_FOR = timedelta(days=1)
 """How long a record is valid after its controller has crashed."""
-RENEW_AFTER = VALID_FOR / 2
+COMMAND_VALID_FOR = timedelta(minutes=5)
+"""The same for a command, from its last update of the scale set. The next run of a cancelled pipeline waits this long."""
 DELIVERY_TIME = timedelta(minutes=5)
 """How long an edited spec can take to reach all processes that share leases. A ConfigMap takes up to two minutes."""
+RENEW_AFTER = VALID_FOR / 2
 MAX_CLOCK_SKEW = timedelta(minutes=5)
 _SPEC_DIGITS = 12
 _LONGEST_HOST = 100
+_COMMAND = ";command"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +36,7 @@ class ManagerRecord:
     """A controller that manages a fleet ``until`` a time.
 
     ``since`` is when it first recorded this ``spec`` (the start of a digest), which it had read from ``revision``.
+    ``is_command``: it is not a daemon.
     """
 
     controller: str
@@ -41,6 +45,7 @@ class ManagerRecord:
     revision: str
     since: datetime
     until: datetime
+    is_command: bool = False
 
     def is_valid(self, now: datetime) -> bool:
         """Whether its controller may still run. An end in the far future is from a wrong clock."""
@@ -48,22 +53,24 @@ class ManagerRecord:
 
 
 def parse(value: str | None) -> ManagerRecord | None:
-    """Parse ``controller;host;spec;revision;since;until``. An invalid value is no record."""
-    parts = (value or "").split(";")
+    """Parse ``controller;host;spec;revision;since;until[;command]``. An invalid value is no record."""
+    text = value or ""
+    parts = text.removesuffix(_COMMAND).split(";")
     if len(parts) != 6:
         return None
     controller, host, spec, revision, *times = parts
     since, until = map(parse_time, times)
     if since is None or until is None:
         return None
-    return ManagerRecord(controller, host, spec, revision, since, until)
+    return ManagerRecord(controller, host, spec, revision, since, until, text.endswith(_COMMAND))
 
 
 def format_record(record: ManagerRecord) -> str:
     """Return the value of the tag."""
     host, revision = (text.replace(";", " ") for text in (record.host, record.revision))
     times = (one.isoformat(timespec="seconds") for one in (record.since, record.until))
-    return ";".join((record.controller, host[:_LONGEST_HOST], record.spec, revision, *times))
+    text = ";".join((record.controller, host[:_LONGEST_HOST], record.spec, revision, *times))
+    return text + _COMMAND if record.is_command else text
 
 
 def spec_of(fleet: Fleet) -> str:
@@ -90,6 +97,27 @@ def new_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[st
     return {MANAGER: format_record(new)}
 
 
+def with_record(fleet: Fleet, tags: Mapping[str, str], now: datetime) -> dict[str, str]:
+    """Add the record of this controller to tags that are written anyway. Only then does a command write its record."""
+    own, record = fleet.controller, parse(tags.get(MANAGER))
+    if own is None or not own.is_converging:
+        return {**tags, **new_record(fleet, tags, now)}
+    since, until = now.replace(microsecond=0), now + COMMAND_VALID_FOR
+    if record is not None and record.spec == spec_of(fleet) and record.is_valid(now):
+        if not _is_own(record, own):
+            return dict(tags)
+        since = record.since
+    new = ManagerRecord(
+        own.id, own.host, spec_of(fleet), fleet.revision, since, until, is_command=True
+    )
+    return {**tags, MANAGER: format_record(new)}
+
+
+def _is_own(record: ManagerRecord, own: Controller) -> bool:
+    """Whether a controller may renew and end a record. A command leaves that of a daemon with the same leases alone."""
+    return record.controller == own.id and (own.is_lasting or record.is_command)
+
+
 def without_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, str] | None:
     """Return the tags after this controller has stopped; None if they stay the same.
 
@@ -97,11 +125,11 @@ def without_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dic
     record of a new spec stays until all copies are up to date.
     """
     own, record = fleet.controller, parse(found.get(MANAGER))
-    if own is None or record is None or record.controller != own.id:
+    if own is None or record is None or not _is_own(record, own):
         return None
     others = {name: value for name, value in found.items() if name != MANAGER}
     until = record.since + DELIVERY_TIME
-    if not own.is_shared or now >= until:
+    if not own.is_shared or record.is_command or now >= until:
         return others
     tags = {**others, MANAGER: format_record(replace(record, until=until))}
     return tags if tags != dict(found) else None

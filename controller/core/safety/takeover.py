@@ -36,6 +36,12 @@ def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
             f"it stays the same until {_time(record.since + DELIVERY_TIME)}"
         )
         return Blocked(Prevented.OTHER_CONTROLLER, words, until=record.since + DELIVERY_TIME)
+    if record.is_command:
+        words = (
+            f"`evenkeel reconcile` on {record.host} has been applying another spec since {_time(record.since)}. Approve "
+            f"the takeover with `evenkeel/approve: {_token(fleet, record)}`, or wait for that command"
+        )
+        return Blocked(Prevented.OTHER_CONTROLLER, words, until=record.until)
     source = f" from {record.revision}" if record.revision else ""
     words = (
         f"the controller on {record.host} manages this fleet with another spec{source} since {_time(record.since)}, which may "
@@ -57,7 +63,9 @@ def may_change(fleet: Fleet, record: ManagerRecord, now: datetime) -> bool:
         return True
     # Only one process at a time has the lock or lease. With leases, the next one may have an older copy of the specs.
     is_same = own.id == record.controller
-    return is_same and (not own.is_shared or now >= record.since + DELIVERY_TIME)
+    return is_same and (
+        not own.is_shared or record.is_command or now >= record.since + DELIVERY_TIME
+    )
 
 
 def _token(fleet: Fleet, record: ManagerRecord) -> str:

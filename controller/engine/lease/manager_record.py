@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.existing_set import zones_to_write
 from controller.engine.reconcile.outcome import Verb
+from controller.engine.reconcile.pass_report import Verdict
 from controller.spec.values import DeletionMode
 from providers.base import ScaleSetRequest
 from providers.errors import OutcomeUnknown, ProviderError
@@ -22,11 +23,13 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.reconcile.reconciler import ProviderWrapper
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Provider
 
 _PARALLEL_FLEETS = 24
+_COMMAND_SECONDS = 15.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +59,32 @@ async def remove_records(
         async with asyncio.timeout(seconds):
             await asyncio.gather(*map(remove, passes))
     return {title: why for title, why in kept.items() if why}
+
+
+async def end_command(
+    fleets: Sequence[Fleet],
+    reports: Sequence[PassReport],
+    provider: Provider,
+    clock: Clock,
+    wrap_provider: ProviderWrapper | None,
+) -> None:
+    """Remove the records of a command after its last ``reports``. Those that remain expire within minutes."""
+    passes = [
+        LastPass(fleet, last, wrap_provider(fleet, last, provider) if wrap_provider else provider)
+        for fleet, last in zip(fleets, reports, strict=True)
+        if _has_record(fleet, last) and last.verdict is not Verdict.THROTTLED
+    ]
+    if passes:
+        await remove_records(passes, clock, _COMMAND_SECONDS)
+
+
+def _has_record(fleet: Fleet, last: PassReport) -> bool:
+    """Whether a pass has seen the record of this controller, or may have written it."""
+    if fleet.controller is None or last.observed is None or last.plan is None:
+        return False
+    tags = last.observed.scale_set.tags if last.observed.scale_set else {}
+    has_written = any(one.accepted for one in last.outcomes)
+    return has_written or manager.without_record(fleet, tags, last.ended_at) is not None
 
 
 async def _remove_record(last: LastPass, now: datetime) -> str | None:

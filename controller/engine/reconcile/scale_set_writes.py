@@ -59,6 +59,7 @@ async def ensure_set(work: ExecutionContext, progress: Progress) -> Progress:
         if needed
         else scale_set_tags.initial_tags(work.fleet, work.clock.now)
     )
+    first = manager.with_record(work.fleet, first, work.clock.now)
     request = ScaleSetRequest(step.zones, step.fault_domain_count, first)
     try:
         scale_set = await work.provider.put_group(work.fleet.ref, request, etag=None)
@@ -250,7 +251,7 @@ async def _write_tags(
     work: ExecutionContext, scale_set: ScaleSet, wanted: Mapping[str, str]
 ) -> ScaleSet:
     zones = zones_to_write(work.fleet, scale_set)
-    wanted = {**wanted, **manager.new_record(work.fleet, wanted, work.clock.now)}
+    wanted = manager.with_record(work.fleet, wanted, work.clock.now)
     request = ScaleSetRequest(zones, scale_set.fault_domain_count, wanted)
     return await work.provider.put_group(work.fleet.ref, request, etag=scale_set.etag)
 
