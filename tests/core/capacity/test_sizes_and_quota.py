@@ -234,7 +234,7 @@ def test_quota_description(name: str, words: str) -> None:
 @pytest.mark.parametrize(
     ("first", "second", "zones"), [(100, 0, [4, 5]), (100, 2, [1, 4, 4]), (12, 0, [3, 3])]
 )
-def test_zone_without_quota_does_not_stop_others(first: int, second: int, zones: list[int]) -> None:
+def test_zone_without_quota_stops_no_other(first: int, second: int, zones: list[int]) -> None:
     """If the only size that a zone offers has no quota, the VMs are created in the other zones."""
     catalog = a_catalog({DS: (first, 0), DAS: (second, 0)}, d2s=frozenset({"1", "2"}))
     made = planned(two_sizes(9), catalog)
@@ -243,7 +243,7 @@ def test_zone_without_quota_does_not_stop_others(first: int, second: int, zones:
     assert DAS in made.creates[-1].why
 
 
-def test_scale_in_keeps_vms_in_zone_without_offers() -> None:
+def test_zone_without_offers_keeps_vms() -> None:
     """A zone in which Azure no longer offers the size keeps its share of the existing VMs."""
     members = [a_member(serial, str(serial % 3 + 1)) for serial in range(1, 10)]
     seen = observed(members, catalog=a_catalog(d2s=frozenset({"1", "2"})))

@@ -198,7 +198,7 @@ def test_undone_adoption_deletes_nothing_without_approval() -> None:
     assert undone.approval == first.approval
 
 
-def test_adopted_vm_is_ordinary_once_it_had_room() -> None:
+def test_adopted_vm_with_room_is_ordinary() -> None:
     """After ``replicas`` was raised for an adopted VM, a later scale-in needs no approval."""
     own, adopted = members_in({"1": 1, "2": 1, "3": 1}), UNMANAGED
     for fleet in (a_fleet(3, adopt=("legacy-1",)), a_fleet(4)):

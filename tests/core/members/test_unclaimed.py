@@ -91,7 +91,7 @@ def test_each_pool_counts_its_own() -> None:
 
 
 @pytest.mark.parametrize(("name", "created"), [("db1", 0), ("copy-of-db1", 1)])
-def test_adopted_vm_of_moved_scale_set_is_not_doubled(name: str, created: int) -> None:
+def test_moved_adopted_vm_is_not_doubled(name: str, created: int) -> None:
     """After a move of the scale set, no VM is created in place of one that was adopted. A copy of it does not count."""
     found = {tags.OWNER: "ek-before-the-move", tags.FLEET: "web", tags.ADOPTED: "db1"}
     moved = a_member(name=name, owned=False, tags=found)

@@ -158,7 +158,7 @@ def test_owner_tag_is_stable(ref: ScaleSetRef) -> None:
 
 
 @pytest.mark.parametrize("end", ["9999-12-31", "9999-12-31T23:59:59-08:00"])
-def test_hold_until_the_last_date_has_no_end(end: str) -> None:
+def test_hold_until_the_last_date(end: str) -> None:
     """A hold until the year 9999 is valid and never ends."""
     hold = tags.parse_hold(f"owner=ana;until={end};reason=archive")
     assert hold is not None

@@ -209,7 +209,7 @@ def test_vm_without_power_state_replaces_none(seen: int) -> None:
     ],
 )
 @pytest.mark.parametrize(("health", "deleted"), [(Health.INITIALIZING, 0), (Health.HEALTHY, 3)])
-def test_starting_pool_does_not_replace_vms_that_may_serve(
+def test_starting_pool_replaces_no_vm(
     blue: dict[str, Any], health: Health, deleted: int
 ) -> None:
     """VMs that probably serve are kept while those of the pool that replaces them are still starting."""
