@@ -16,17 +16,21 @@ from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.model.snapshots import read_member
+from controller.core.model.steps import Reason
 from controller.core.plan import plan
+from controller.core.replace.marks import Mark, format_marks
+from controller.core.replace.rollout import Progress, State, key_of_pool, target_of
 from controller.core.report.status import compute_status
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.reconcile.pass_report import PassReport
-from controller.spec.values import Fleet, Placement, Pool, SizeChoice, Template
+from controller.spec.values import Fleet, Placement, Pool, SizeChoice, Template, Update
 from controller.web.pages import Pages
 from providers.base import (
     Instance,
     PowerState,
     Priority,
     ProvisioningState,
+    ScaleSet,
     ScaleSetRef,
 )
 
@@ -67,6 +71,35 @@ def plan_500_deletions() -> Work:
     fleet = a_fleet("web", 500)
     full = observed_fleet(fleet, 1000)
     return lambda: plan(fleet, full, Memory(), NOW)
+
+
+def plan_rollout() -> Work:
+    """Plan a rollout with 1,000 VMs: half of them are new, and 50 old ones are due for deletion."""
+    fleet = replace(a_fleet("web", 950), update=Update(rolling=True))
+    seen = observed_fleet(fleet, 1000)
+    old = [replace(one, fingerprint="v1:old") for one in seen.members[:500]]
+    (pool,) = fleet.pools
+    progress = Progress(key_of_pool(pool), target_of(pool), State.ROLLING)
+    marks = format_marks(Mark(str(serial), Reason.DRIFTED) for serial in range(1, 51))
+    set_tags = {tags.ROLLOUT: progress.text, tags.LEAVING: marks}
+    scale_set = ScaleSet("", ProvisioningState.SUCCEEDED, ZONES, 1, set_tags)
+    seen = replace(seen, members=(*old, *seen.members[500:]), scale_set=scale_set)
+    return lambda: plan(fleet, seen, Memory(), NOW)
+
+
+def plan_pool_change() -> Work:
+    """Plan to replace a pool of 500 VMs by another one, half of which serves."""
+    fleet = a_fleet("web", 500)
+    (pool,) = fleet.pools
+    fleet = replace(
+        fleet, pools=(replace(pool, name="blue", replicas=0), replace(pool, name="green"))
+    )
+    seen = observed_fleet(fleet, 750)
+    members = (
+        replace(one, pool="blue" if n < 500 else "green") for n, one in enumerate(seen.members)
+    )
+    seen = replace(seen, members=tuple(members))
+    return lambda: plan(fleet, seen, Memory(), NOW)
 
 
 def plan_10000_vms() -> Work:

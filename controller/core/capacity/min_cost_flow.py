@@ -58,12 +58,16 @@ class Arc:
 
 @dataclass(slots=True)
 class FlowNetwork:
-    """Arcs between numbered nodes. ``paths`` are the simple paths from source to sink, as sequences of arcs."""
+    """Arcs between numbered nodes. ``paths`` are the simple paths from source to sink, as sequences of arcs.
+
+    ``sent`` has the index of the path that each call of ``send_one`` took.
+    """
 
     source: int
     sink: int
     arcs: list[Arc] = field(default_factory=list)
     paths: list[tuple[Arc, ...]] = field(default_factory=list)
+    sent: list[int] = field(default_factory=list)
 
     def add(self, arc: Arc) -> Arc:
         """Add an arc and return it."""
@@ -91,6 +95,7 @@ class FlowNetwork:
                 if cost < least:
                     best, least = index, cost
         if best is not None:
+            self.sent.append(best)
             for arc in self.paths[best]:
                 arc.flow += 1
         return best

@@ -81,6 +81,9 @@ class PoolOfferings:
     memory: Memory
     trials: Mapping[UnavailableOffering, tuple[str | None, Priority]] = field(default_factory=dict)
     spent: QuotaBudget | None = None
+    _available: dict[tuple[str | None, Priority], tuple[SizeChoice, ...]] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
 
     @property
     def ranked(self) -> tuple[SizeChoice, ...]:
@@ -89,9 +92,11 @@ class PoolOfferings:
 
     def available(self, zone: str | None, priority: Priority) -> tuple[SizeChoice, ...]:
         """Return the available sizes by rank. Quotas count only if they are ``spent``."""
-        return tuple(
-            choice for choice in self.ranked if self.refusal(choice, zone, priority) is None
-        )
+        if (zone, priority) not in self._available:
+            self._available[zone, priority] = tuple(
+                choice for choice in self.ranked if self.refusal(choice, zone, priority) is None
+            )
+        return self._available[zone, priority]
 
     def refusal(self, choice: SizeChoice, zone: str | None, priority: Priority) -> Blocked | None:
         """Return why a size is not available in a zone, or None if it is."""
@@ -121,6 +126,8 @@ class PoolOfferings:
         self, choice: SizeChoice, zone: str | None, priority: Priority
     ) -> tuple[UnavailableOffering, ...]:
         """Return the half-open refusals that a creation of this size would try."""
+        if not self.memory.half_open:
+            return ()
         return unavailable_offerings.half_open_for(
             self.memory,
             self.catalog,

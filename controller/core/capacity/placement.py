@@ -265,11 +265,11 @@ def _unplaced(
 ) -> tuple[Blocked, ...]:
     placed = Counter(choice.cell.priority for choice in choices)
     gained = Counter(choice.cell.domain for choice in choices)
-    return tuple(
-        _cause(request, priority, gained)
-        for priority in Priority
-        for _ in range(wanted[priority] - placed[priority])
-    )
+    blocked: tuple[Blocked, ...] = ()
+    for priority in Priority:
+        if (missing := wanted[priority] - placed[priority]) > 0:
+            blocked += (_cause(request, priority, gained),) * missing
+    return blocked
 
 
 def _cause(request: PlacementRequest, priority: Priority, gained: Counter[str]) -> Blocked:

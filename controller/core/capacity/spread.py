@@ -19,7 +19,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from functools import lru_cache
 from math import lcm
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from controller.core.capacity.min_cost_flow import Arc, FlowNetwork, pack
 
@@ -43,13 +43,14 @@ _CRITERIA = (
     "rank",
 )
 """Criteria for the choice, the most important first. ``last`` are running VMs when adding, deletion costs when deleting."""
+_WEIGHTS = {name: pack([name == one for one in _CRITERIA]) for name in _CRITERIA}
+
 _Key = TypeVar("_Key")
 _Items = tuple[tuple[_Key, int], ...]
 """A mapping to numbers, as a tuple that can be the key of a cache."""
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Cell:
+class Cell(NamedTuple):
     """A place for VMs: priority, domain, and fault domain inside the zone (empty if there is one level)."""
 
     priority: Priority
@@ -124,8 +125,7 @@ class CellLimits:
     domains: Mapping[str, int] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class DeletePreference:
+class DeletePreference(NamedTuple):
     """Which of two VMs is deleted first: the one with the lower value.
 
     ``tier`` counts more than an even spread. ``quality`` (lower for degraded and outdated VMs) and ``cost`` (the
@@ -220,6 +220,10 @@ def _solve(
     network, cells = build(limits)
     network.send(units)
     chosen = {cell: path[2].flow for cell, path in zip(cells, network.paths, strict=True)}
+    greedy = tuple(cells[index] for index in network.sent)
+    # The usual case: no unit was rerouted.
+    if Counter(greedy) == Counter(chosen):
+        return greedy
     # With the optimal counts as limits, sending units one by one gives the order.
     ordered, cells = build(chosen)
     order: list[Cell] = []
@@ -352,7 +356,7 @@ class _NetworkBuilder:
 
 def _cost(**criteria: int) -> int:
     """Combine the costs of the named criteria."""
-    return pack([criteria.get(name, 0) for name in _CRITERIA])
+    return sum(cost * _WEIGHTS[name] for name, cost in criteria.items())
 
 
 def _count(counts: Mapping[Cell, int], key: Callable[[Cell], _Key]) -> Counter[_Key]:

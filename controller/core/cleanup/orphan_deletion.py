@@ -100,13 +100,11 @@ def is_from_earlier_vm(one: OrphanedResource) -> bool:
 
 def plan_cleanup(context: PlanningContext, draft: PlanDraft) -> None:
     """Add steps that mark or delete orphaned resources."""
+    if not context.observed.orphans:
+        return
     names_to_search = orphan_names(context.fleet, context.observed)
     # Locks that could not be read may be on any resource.
-    if (
-        names_to_search is None
-        or context.observed.orphans is None
-        or context.observed.locks is None
-    ):
+    if names_to_search is None or context.observed.locks is None:
         return
     if suspension.active(context.fleet, Process.SWEEP, context.now):
         return
@@ -171,11 +169,15 @@ def why_kept(locks: tuple[Lock, ...] | None, resource: OrphanedResource, now: da
 
 def notes(context: PlanningContext) -> Iterator[str]:
     """Notes about orphaned resources: when they will be deleted, or why they are kept."""
+    return _notes(context, context.observed.orphans) if context.observed.orphans else iter(())
+
+
+def _notes(context: PlanningContext, orphans: Sequence[OrphanedResource]) -> Iterator[str]:
     waiting: dict[datetime, list[str]] = {}
     kept: dict[str, list[str]] = {}
     uncertain: list[str] = []
     names_to_search = orphan_names(context.fleet, context.observed)
-    for one in context.observed.orphans or ():
+    for one in orphans:
         if (
             names_to_search is not None
             and names_to_search.missing_owner(one) is None

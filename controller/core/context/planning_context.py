@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from functools import wraps
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.core.capacity.spread import Cell, Layout, cell_of
 from controller.core.context import pending_deletions
@@ -26,7 +28,7 @@ from controller.core.protection import deletion_blockers
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
     from datetime import datetime
 
     from controller.core.model.observed import Member, Memory, Observed
@@ -34,6 +36,9 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Reason
     from controller.core.protection.deletion_blockers import DeletionBlockers
     from controller.spec.values import Fleet, Pool
+
+_Result = TypeVar("_Result")
+_NAME = attrgetter("name")
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +68,7 @@ class MembersByPhase:
     @property
     def live(self) -> tuple[Member, ...]:
         """Managed VMs that are not being deleted, by name."""
-        return tuple(
-            sorted(self.staying + self.failed + self.outside, key=lambda member: member.name)
-        )
+        return tuple(sorted(self.staying + self.failed + self.outside, key=_NAME))
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +96,15 @@ class PlanningContext:
     unclaimed: tuple[Member, ...] = ()
     remains: tuple[Member, ...] = ()
     replacing: Mapping[str, Reason] = field(default_factory=dict)
+    results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What was computed from this context. A changed copy starts without results."""
+
+    def cached(self, key: object, compute: Callable[[], _Result]) -> _Result:
+        """Compute a result that depends only on this context and ``key`` once. Callers must not change it."""
+        if key not in self.results:
+            self.results[key] = compute()
+        result: _Result = self.results[key]
+        return result
 
     @property
     def size(self) -> int:
@@ -113,7 +125,8 @@ class PlanningContext:
 
     def members_of(self, pool: Pool, members: Iterable[Member]) -> tuple[Member, ...]:
         """Return the VMs that belong to a pool."""
-        return tuple(member for member in members if self.pools.get(member.name) is pool)
+        pool_of = self.pools.get
+        return tuple([member for member in members if pool_of(member.name) is pool])
 
     def layout(self, pool: Pool, members: Iterable[Member], others: Counter[str]) -> Layout:
         """Return the distribution of the VMs of a pool. ``others`` counts the VMs of other pools by domain."""
@@ -140,7 +153,19 @@ class PlanningContext:
 
     def domains(self, members: Iterable[Member]) -> Counter[str]:
         """Count VMs by domain."""
-        return Counter(self.topology.domain_of(member) for member in members)
+        return Counter(map(self.topology.domain_of, members))
+
+
+def once_per_context(
+    function: Callable[[PlanningContext], _Result],
+) -> Callable[[PlanningContext], _Result]:
+    """Cache a function that many parts of a plan call with the same context."""
+
+    @wraps(function)
+    def cached(context: PlanningContext) -> _Result:
+        return context.cached(function, lambda: function(context))
+
+    return cached
 
 
 def build_context(
@@ -152,7 +177,7 @@ def build_context(
     observed = _ordered(observed)
     window = serials.read_open_serials(fleet, observed)
     adopting = _adopting(fleet, observed, now)
-    managed = tuple(sorted((*observed.owned, *adopting), key=lambda member: member.name))
+    managed = tuple(sorted((*observed.owned, *adopting), key=_NAME))
     unclaimed = find_unclaimed(fleet, observed, window, now)
     pools = assign_pools(fleet, (*managed, *unclaimed), now)
     outside = tuple(member for member in managed if member.name not in pools)
@@ -202,7 +227,7 @@ def _ordered(observed: Observed) -> Observed:
     locks = observed.locks
     return replace(
         observed,
-        members=tuple(sorted(observed.members, key=lambda member: member.name)),
+        members=tuple(sorted(observed.members, key=_NAME)),
         locks=None if locks is None else tuple(sorted(set(locks), key=str)),
     )
 
@@ -216,7 +241,11 @@ def _sort(
 ) -> MembersByPhase:
     phases = {member.name: classify(member.instance, now) for member in (*managed, *outside)}
 
+    present = set(phases.values())
+
     def in_phase(*wanted: Phase) -> tuple[Member, ...]:
+        if present.isdisjoint(wanted):
+            return ()
         return tuple(member for member in managed if phases[member.name] in wanted)
 
     leaving = [member for member in (*managed, *outside) if phases[member.name] is Phase.DELETING]

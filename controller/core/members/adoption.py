@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.model.snapshots import is_copy
 from controller.core.model.steps import Reason, Tag
 from controller.core.model.tags import FLEET, SERIAL, SURPLUS, adoption_tags
@@ -50,6 +51,7 @@ def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
     ]
 
 
+@once_per_context
 def surplus(context: PlanningContext) -> int:
     """Return how many VMs are too many only because the spec adopts others without raising ``replicas``.
 
@@ -62,6 +64,8 @@ def surplus(context: PlanningContext) -> int:
     total = 0
     for pool in context.fleet.pools:
         members = context.members_of(pool, context.by_phase.live)
+        if len(members) <= pool.replicas:
+            continue
         adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
         total += max(0, min(adopted, len(members) - pool.replicas))
     return total

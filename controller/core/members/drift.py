@@ -42,9 +42,12 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     found: list[MemberDrift] = []
     # A provider may use one document for many identical VMs. It is compared only once.
     compared: dict[tuple[int, int], tuple[FieldDrift, ...]] = {}
+    sizes = {pool.name: {one.name.lower() for one in pool.sizes} for pool in context.fleet.pools}
     for member in context.by_phase.staying:
         pool = context.pools[member.name]
-        fields = (*_size(pool, member), *_model(pool, member, compared))
+        fields = _model(pool, member, compared)
+        if member.instance.size.lower() not in sizes[pool.name]:
+            fields = (_other_size(pool, member), *fields)
         older = member.fingerprint is not None and not created_from(
             pool.template, member.fingerprint
         )
@@ -53,11 +56,9 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     return tuple(found)
 
 
-def _size(pool: Pool, member: Member) -> Iterator[FieldDrift]:
-    sizes = [choice.name for choice in pool.sizes]
-    if member.instance.size.lower() not in {size.lower() for size in sizes}:
-        wanted = " or ".join(sizes)
-        yield FieldDrift("hardwareProfile.vmSize", wanted, member.instance.size)
+def _other_size(pool: Pool, member: Member) -> FieldDrift:
+    wanted = " or ".join(choice.name for choice in pool.sizes)
+    return FieldDrift("hardwareProfile.vmSize", wanted, member.instance.size)
 
 
 def _model(

@@ -55,8 +55,13 @@ class ExtensionProgress:
     installed: int = 0
 
 
+_NONE_WANTED = ExtensionProgress(ExtensionState.COMPLETE)
+
+
 def template_extensions(pool: Pool) -> tuple[tuple[str, Document], ...]:
     """Return the name and ARM properties of each extension of a pool, in the order of installation."""
+    if "extensions" not in pool.template.document:
+        return ()
     return tuple(
         (name, properties)
         for row in mappings_in(pool.template.document, "extensions")
@@ -72,7 +77,7 @@ def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     """
     wanted = template_extensions(pool)
     if not wanted or member.adopted:
-        return ExtensionProgress(ExtensionState.COMPLETE)
+        return _NONE_WANTED
     shown = member.instance.extensions
     is_older = member.fingerprint is not None and not created_from(
         pool.template, member.fingerprint

@@ -112,15 +112,17 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
     While there are too many VMs, the holds have to stay: the scale-in must delete the replacements.
     """
     staying, ref = context.by_phase.staying, context.fleet.ref
+    held = [one for one in staying if _has_our_hold(one)]
+    if not held:
+        return
     present = Counter(context.pools[one.name].name for one in staying)
     as_desired = {pool.name for pool in context.fleet.pools if present[pool.name] <= pool.replicas}
-    for member in staying:
+    for member in held:
         is_over = context.pools[member.name].name in as_desired or context.blockers.may_delete(
             member.name
         )
         if (
-            _has_our_hold(member)
-            and context.serving[member.name] is Answer.YES
+            context.serving[member.name] is Answer.YES
             and is_over
             and member not in draft.deleted
             and read_only_lock(ref.instance_id(member.name), context.observed.locks) is None

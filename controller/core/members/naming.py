@@ -30,11 +30,12 @@ def add_creations(
 ) -> None:
     """Add a step with a name for each placed VM. ``deleted`` are the VMs that the plan deletes."""
     names = _names(context, sum(len(choices.choices) for _, choices in placed))
+    failed = {member.name for member in context.by_phase.failed}
     for pool, choices in placed:
         replaced = [
             member
             for member in (*deleted, *context.remains)
-            if context.pools[member.name] is pool and member in context.by_phase.failed
+            if context.pools[member.name] is pool and member.name in failed
         ]
         replaced += _without_successor(context, pool)
         for choice in choices.choices:
@@ -119,10 +120,9 @@ def _replaced_by(choice: PlacementChoice, replaced: list[Member]) -> Member | No
     """Return the failed VM that a new VM replaces, preferably one of the same priority, and remove it from the list."""
     if not replaced:
         return None
-    same = [one for one in replaced if one.instance.priority is choice.cell.priority]
-    match = (same or replaced)[0]
-    replaced.remove(match)
-    return match
+    priority = choice.cell.priority
+    same = (index for index, one in enumerate(replaced) if one.instance.priority is priority)
+    return replaced.pop(next(same, 0))
 
 
 def _reason(context: PlanningContext, replaced: Member | None) -> Reason:

@@ -56,6 +56,8 @@ def remove_members(
     As many serving VMs are kept as other pools lack: they may stand in for these. ``early`` returns those that are
     deleted nevertheless. In a quorum fleet they are voters like all others, so its majority is kept, too.
     """
+    if not context.by_phase.outside:
+        return
     is_approved = approval is not None and approval.removes_pool and approval.given
     lacking = _lacking(context)
     may_be_early = is_approved and lacking and not context.fleet.quorum

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import ADOPTED, SERIAL
@@ -51,11 +51,11 @@ class Member:
     deletion_cost: int = 0
     listed: bool = True
     set_up: bool = False
+    name: str = field(init=False, repr=False, compare=False)
+    """The name of the VM, which is also its instance ID. It is no property, because a plan reads it a hundred times."""
 
-    @property
-    def name(self) -> str:
-        """The name of the VM, which is also its instance ID."""
-        return self.instance.name
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "name", self.instance.name)
 
     @property
     def adopted(self) -> bool:

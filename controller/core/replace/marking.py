@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.model.phase import Answer
 from controller.core.model.steps import Reason
 from controller.core.model.tags import LEAVING, VALUE_LIMIT
@@ -23,12 +24,14 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 
+@once_per_context
 def present_marks(context: PlanningContext) -> tuple[Mark, ...]:
     """Return the marks in the tag."""
     scale_set = context.observed.scale_set
     return parse_marks(scale_set.tags.get(LEAVING)) if scale_set else ()
 
 
+@once_per_context
 def new_tag_value(context: PlanningContext) -> str | None:
     """Return the new value of the tag with the marks; None if it stays as it is.
 
@@ -51,18 +54,19 @@ def new_tag_value(context: PlanningContext) -> str | None:
     known = {mark.key for mark in kept}
     kept += [Mark(key, reason, waits=True) for key, reason in found.items() if key not in known]
     started = set(_first_in_line(context, by_key, kept))
+    # Only requests must be stored while they wait. Other reasons are found again in the next pass.
     after = [
         mark if mark.reason is None else replace(mark, waits=mark.key not in started)
         for mark in kept
+        if mark.key in started or mark.reason in {None, Reason.ASKED}
     ]
-    # Only requests must be stored while they wait. Other reasons are found again in the next pass.
-    after = [mark for mark in after if mark.reason in {None, Reason.ASKED} or not mark.waits]
-    while after and len(format_marks(after)) > VALUE_LIMIT:
-        after.pop()
     text = format_marks(after)
+    if len(text) > VALUE_LIMIT:
+        text = text[: VALUE_LIMIT + 1].rpartition(" ")[0]
     return None if text == format_marks(before) else text
 
 
+@once_per_context
 def find_waiting(context: PlanningContext) -> tuple[str, ...]:
     """Return the VMs whose replacement was requested, but that are not replaced yet."""
     value = new_tag_value(context)

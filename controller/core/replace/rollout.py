@@ -15,6 +15,7 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.model.phase import CREATION_TIMEOUT, Answer, Phase, classify
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import ROLLOUT, VALUE_LIMIT, created_from
@@ -146,7 +147,8 @@ def _is_below(member: Member, oldest: int) -> bool:
     return oldest > 0 and (serial_of(member.name) or 0) < oldest
 
 
-def advance(context: PlanningContext) -> dict[str, Progress]:
+@once_per_context
+def advance(context: PlanningContext) -> Mapping[str, Progress]:
     """Return the progress of each pool after this observation, by pool name; empty if the spec wants no rollouts.
 
     A scale set that does not exist yet has one as well: it is created with the tag, so that an edit before the second pass is
@@ -164,12 +166,17 @@ def tag_value(context: PlanningContext) -> str:
     return scale_set.tags.get(ROLLOUT, "") if scale_set else ""
 
 
-def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that the rollout replaces."""
-    members = context.members_of(pool, context.by_phase.staying)
-    return [one for one in members if one.owned and is_outdated(pool, one, progress.oldest)]
+
+    def find() -> Sequence[Member]:
+        members = context.members_of(pool, context.by_phase.staying)
+        return [one for one in members if one.owned and is_outdated(pool, one, progress.oldest)]
+
+    return context.cached((outdated, pool.name, progress.oldest), find)
 
 
+@once_per_context
 def all_outdated(context: PlanningContext) -> tuple[Member, ...]:
     """Return the VMs that the rollouts of all pools replace, now or later."""
     if context.fleet.absent or limits.is_observe_only(context.fleet):
@@ -204,8 +211,9 @@ def obstacle(context: PlanningContext, pool: Pool, progress: Progress) -> str:
     if limits.is_meltdown(context.fleet, context.by_phase):
         return limits.unhealthy_words(context)
     for member in _updated(context, pool, progress):
-        is_starting = classify(member.instance, context.now) is Phase.CREATING
-        if not is_starting and not _may_serve(context, member):
+        if _may_serve(context, member):
+            continue
+        if classify(member.instance, context.now) is not Phase.CREATING:
             return f"{member.name} has the new template and does not serve"
     return ""
 
@@ -299,10 +307,14 @@ def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: in
     return progress
 
 
-def _updated(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+def _updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that surely have its template and sizes."""
-    members = context.members_of(pool, context.by_phase.staying)
-    return [one for one in members if is_updated(pool, one, progress.oldest)]
+
+    def find() -> Sequence[Member]:
+        members = context.members_of(pool, context.by_phase.staying)
+        return [one for one in members if is_updated(pool, one, progress.oldest)]
+
+    return context.cached((_updated, pool.name, progress.oldest), find)
 
 
 def _may_serve(context: PlanningContext, member: Member) -> bool:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
@@ -19,7 +20,7 @@ from controller.core.model.steps import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -60,7 +61,7 @@ class Availability:
         """Why a VM is kept for availability; None if it may be deleted."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
         is_unseen = member.name in self.unseen
-        for pool, answer in self._all_counts(member.name):
+        for pool, answer in _counts(self.pools[member.name], self.serving[member.name]):
             present, desired = counted.get((pool, answer), 0), self.desired[pool]
             if self.starting and pool is None and answer is Answer.UNKNOWN:
                 present -= self._starting_elsewhere(member.name)
@@ -72,13 +73,23 @@ class Availability:
 
     def without(self, member: Member) -> Availability:
         """Return the counts after the deletion of a VM."""
-        lost = Counter(self.counts(member.name))
-        every = {key: n - lost[key] for key, n in self.with_unanswered.items()}
-        if member.name in self.unanswered:
-            return replace(self, with_unanswered=every)
-        present = {key: n - lost[key] for key, n in self.present.items()}
-        starting = {pool: names - {member.name} for pool, names in self.starting.items()}
-        return replace(self, present=present, with_unanswered=every, starting=starting)
+        name, starting = member.name, self.starting
+        present, every = dict(self.present), dict(self.with_unanswered)
+        for key in self.counts(name):
+            every[key] -= 1
+            present[key] -= name not in self.unanswered
+        if name in starting.get(pool := self.pools[name], ()):
+            starting = {**starting, pool: starting[pool] - {name}}
+        return Availability(
+            self.serving,
+            self.pools,
+            self.desired,
+            present,
+            self.unanswered,
+            every,
+            self.unseen,
+            starting,
+        )
 
     def _starting_elsewhere(self, name: str) -> int:
         """Count the starting VMs of other pools, unless this VM is starting, too."""
@@ -87,15 +98,14 @@ class Availability:
             return 0
         return sum(len(names) for pool, names in self.starting.items() if pool != own)
 
-    def counts(self, name: str) -> Iterator[tuple[str | None, Answer]]:
-        """Yield the counts that include a VM: those of its pool and of the fleet."""
-        if name not in self.unseen:
-            yield from self._all_counts(name)
+    def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:
+        """Return the counts that include a VM: those of its pool and of the fleet."""
+        return () if name in self.unseen else _counts(self.pools[name], self.serving[name])
 
-    def _all_counts(self, name: str) -> Iterator[tuple[str | None, Answer]]:
-        for answer in _MAY_SERVE[self.serving[name]]:
-            yield self.pools[name], answer
-            yield None, answer
+
+@lru_cache(maxsize=256)
+def _counts(pool: str, serves: Answer) -> Sequence[tuple[str | None, Answer]]:
+    return tuple((where, answer) for answer in _MAY_SERVE[serves] for where in (pool, None))
 
 
 def count_serving(

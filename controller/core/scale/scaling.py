@@ -25,6 +25,7 @@ from controller.core.safety.creation_stop import creation_stop
 from controller.core.safety.quorum import voting_group
 from controller.core.scale import early_deletion, victims
 from controller.core.scale.victim_order import VictimSelection
+from controller.spec.values import WhenUnsatisfiable
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Victim
+    from controller.core.scale.victim_order import VictimRank
     from controller.core.scale.victims import ChosenVictims, DeletionGuard
     from controller.spec.values import Pool
 
@@ -69,6 +71,7 @@ class _Round:
         budget: Remaining quota.
         room: How many more VMs fit into the scale set.
         guards: Rules that keep VMs, after the deletions planned so far.
+        ranks: The ranks of VMs for a scale-in, which are the same in all rounds.
         changes: Pools that are already planned in this round.
         addresses: IP addresses used so far, by subnet.
     """
@@ -79,6 +82,7 @@ class _Round:
     budget: QuotaBudget
     room: int
     guards: tuple[DeletionGuard, ...]
+    ranks: dict[str, VictimRank]
     changes: list[PoolChange] = field(default_factory=list)
     addresses: Counter[str] = field(default_factory=Counter)
 
@@ -131,7 +135,16 @@ def makes_room(
     """Whether new VMs can be created after these deletions."""
     names = {member.name for member in deleted}
     others = [member for member in staying if member.name not in names]
-    return _created(_plan(early_deletion.without(context, deleted), others)) > 0
+    context = early_deletion.without(context, deleted)
+    where = context.fleet.placement
+    has_caps = where.max_per_domain is not None or where.max_percent_per_domain is not None
+    if has_caps or where.when_unsatisfiable is WhenUnsatisfiable.BLOCK:
+        return _created(_plan(context, others)) > 0
+    # Other pools only decide where VMs are created, not whether.
+    present = _present(context, others)
+    current = _new_round(context, others, present, (), {})
+    growing = (pool for pool in context.fleet.pools if present[pool.name].total() < pool.replicas)
+    return any(_created([_change(current, pool)]) for pool in growing)
 
 
 def removed_early(context: PlanningContext, staying: Sequence[Member]) -> tuple[Member, ...]:
@@ -144,7 +157,7 @@ def removed_early(context: PlanningContext, staying: Sequence[Member]) -> tuple[
         return ()
     deletable = [one for one in context.by_phase.outside if context.blockers.may_delete(one.name)]
     off = [one for one in deletable if context.serving[one.name] is Answer.NO]
-    others = [one for one in deletable if one not in off]
+    others = [one for one in deletable if context.serving[one.name] is not Answer.NO]
     if not makes_room(context, staying, deletable):
         return ()
     for group in ((), *early_deletion.by_room(context, others)):
@@ -185,30 +198,42 @@ def _plan(
     more_guards: tuple[DeletionGuard, ...] = (),
 ) -> tuple[PoolChange, ...]:
     """Plan all pools until nothing changes. ``missing`` serving VMs may be deleted early."""
-    guards = (*_guards(context, staying, missing), *more_guards)
     pools = context.fleet.pools
-    after = {pool.name: context.domains(context.members_of(pool, staying)) for pool in pools}
+    after = _present(context, staying)
+    shrinks = any(after[pool.name].total() > pool.replicas for pool in pools)
+    guards = (*_guards(context, staying, missing), *more_guards) if shrinks else ()
+    ranks: dict[str, VictimRank] = {}
     changes: list[PoolChange] = []
     for _ in range(MAX_ROUNDS if len(pools) > 1 else 1):
         before = dict(after)
-        changes = _plan_pools(context, staying, after, guards)
-        if after == before:
+        changes = _plan_pools(_new_round(context, staying, after, guards, ranks))
+        # All others were planned with the result for the first pool already.
+        if all(after[pool.name] == before[pool.name] for pool in pools[1:]):
             break
     return tuple(changes)
 
 
-def _plan_pools(
+def _present(context: PlanningContext, staying: Sequence[Member]) -> dict[str, Counter[str]]:
+    pools = context.fleet.pools
+    return {pool.name: context.domains(context.members_of(pool, staying)) for pool in pools}
+
+
+def _new_round(
     context: PlanningContext,
     staying: Sequence[Member],
     after: dict[str, Counter[str]],
     guards: tuple[DeletionGuard, ...],
-) -> list[PoolChange]:
+    ranks: dict[str, VictimRank],
+) -> _Round:
     room = limits.set_limit(context.fleet) - len(context.observed.members)
-    current = _Round(context, staying, after, _budget(context), room, guards)
-    for pool in context.fleet.pools:
+    return _Round(context, staying, after, _budget(context), room, guards, ranks)
+
+
+def _plan_pools(current: _Round) -> list[PoolChange]:
+    for pool in current.context.fleet.pools:
         change = _change(current, pool)
         current.changes.append(change)
-        after[pool.name] = change.after
+        current.after[pool.name] = change.after
     return current.changes
 
 
@@ -275,6 +300,7 @@ def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
         mix=spot_mix.targets(pool.spot, pool.replicas),
         now=context.now,
         unanswered=_requested_before(context),
+        ranks=current.ranks,
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
     current.guards = chosen.guards

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import IntEnum
+from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.capacity.spread import DeletePreference
@@ -50,7 +51,7 @@ class Quality(IntEnum):
     GOOD = 3
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class VictimSelection:
     """Everything that the choice of victims in one pool depends on.
 
@@ -75,6 +76,21 @@ class VictimSelection:
     now: datetime
     unanswered: Collection[str] = ()
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
+
+    @cached_property
+    def by_name(self) -> Mapping[str, Member]:
+        """The VMs of the pool by name."""
+        return {one.name: one for one in self.members}
+
+    @cached_property
+    def named(self) -> frozenset[str]:
+        """The names in ``scaleIn.remove``, in lower case."""
+        return frozenset(one.lower() for one in self.scale_in.remove)
+
+    @cached_property
+    def size_ranks(self) -> Mapping[str, int]:
+        """The rank of each size of the pool, by its name in lower case."""
+        return {choice.name.lower(): choice.rank for choice in self.pool.sizes}
 
 
 class VictimRank(NamedTuple):
@@ -107,7 +123,7 @@ def _rank(selection: VictimSelection, member: Member) -> VictimRank:
     preference = DeletePreference(
         _tier(selection, member), quality_of(selection, member), member.deletion_cost
     )
-    ranks = {choice.name.lower(): choice.rank for choice in selection.pool.sizes}
+    ranks = selection.size_ranks
     rank = ranks.get(member.instance.size.lower(), max(ranks.values()) + 1)
     created = member.instance.created_at
     sign = 1 if selection.scale_in.age is VictimAge.OLDEST else -1
@@ -146,13 +162,13 @@ def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
 
 def is_named(selection: VictimSelection, name: str) -> bool:
     """Whether ``scaleIn.remove`` contains a VM."""
-    return name.lower() in {one.lower() for one in selection.scale_in.remove}
+    return name.lower() in selection.named
 
 
 def _is_substitute(selection: VictimSelection, member: Member) -> bool:
     """Whether a VM was created in place of another that is kept. In a rollout, the one with the new template stays."""
     name = member.instance.tags.get(REPLACES)
-    replaced = next((one for one in selection.members if one.name == name), None) if name else None
+    replaced = selection.by_name.get(name) if name else None
     if replaced is None:
         return False
     return is_current(selection, replaced) or not is_current(selection, member)

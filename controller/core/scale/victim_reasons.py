@@ -6,7 +6,6 @@ Each sentence names only the criteria that decided.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.capacity.domain_comparison import DomainComparison
@@ -103,7 +102,8 @@ class _Explainer:
 
     def _why_member(self, cell: Cell, member: Member) -> str:
         """Return why this VM was chosen among those in its domain."""
-        if any(self._left(replace(cell, priority=one)) for one in Priority if one != cell.priority):
+        other = Priority.REGULAR if cell.priority is Priority.SPOT else Priority.SPOT
+        if self._left(cell._replace(priority=other)):
             # Both priorities are left in this domain, so the one with too many VMs was chosen.
             return f"there are too many {cell.priority} VMs"
         if self._left(cell) > 1:

@@ -172,8 +172,10 @@ def _check(
 
 
 def _first_blocker(guards: Iterable[DeletionGuard], member: Member) -> DeletionBlocker | None:
-    found = (guard.blocker(member) for guard in guards)
-    return next((one for one in found if one is not None), None)
+    for guard in guards:
+        if blocker := guard.blocker(member):
+            return blocker
+    return None
 
 
 def _rows(selection: VictimSelection, members: Iterable[Member]) -> dict[Cell, list[Member]]:
