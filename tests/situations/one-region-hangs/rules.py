@@ -1,0 +1,9 @@
+"""One subscription does not answer: connections are taken and nothing comes back. The other one is well."""
+
+from collections.abc import Callable
+
+
+def answer(_method: str, path: str, _body: bytes, forward: Callable) -> tuple | None:
+    if "/subscriptions/11111111-" in path:
+        return forward(delay=600)
+    return forward()
