@@ -209,9 +209,7 @@ def test_vm_without_power_state_replaces_none(seen: int) -> None:
     ],
 )
 @pytest.mark.parametrize(("health", "deleted"), [(Health.INITIALIZING, 0), (Health.HEALTHY, 3)])
-def test_starting_pool_replaces_no_vm(
-    blue: dict[str, Any], health: Health, deleted: int
-) -> None:
+def test_starting_pool_replaces_no_vm(blue: dict[str, Any], health: Health, deleted: int) -> None:
     """VMs that probably serve are kept while those of the pool that replaces them are still starting."""
     fleet = a_fleet(pools=(a_pool(0, name="blue"), a_pool(3, name="green")))
     old = [replace(one, pool="blue") for one in members_in({"1": 3}, **blue)]
