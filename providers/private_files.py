@@ -1,6 +1,6 @@
 """Files for state that only their owner can read. They can contain secrets, such as first-boot data of VMs.
 
-What root creates belongs to the owner of the directory, so that a service or a user can go on after a command with sudo.
+What root creates belongs to the owner of the directory, so that a service or a user can continue after a command with sudo.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def open_private(path: Path, flags: int) -> int:
 
 
 def open_lock(path: Path) -> int:
-    """Open a file that processes lock. Whoever can open it can lock it, so it is closed to other users.
+    """Open a file that processes lock. Read access is enough to lock it, so it is closed to other users.
 
     Version 0.1.0 created lock files that all users can read. Raises ``OSError``.
     """

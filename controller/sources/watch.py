@@ -33,7 +33,7 @@ _Directories: TypeAlias = "dict[Path, tuple[int, int]]"
 class Watch:
     """Watches the directories that ``watched`` returns, and calls ``on_hint`` when one may have changed.
 
-    ``trouble`` says why watching does not work at the moment, or is empty.
+    ``problem`` says why watching does not work at the moment, or is empty.
     """
 
     def __init__(
@@ -41,7 +41,7 @@ class Watch:
     ) -> None:
         self._watched = watched
         self._on_hint = on_hint
-        self.trouble = ""
+        self.problem = ""
         self.starts = 0
 
     async def run(self) -> None:
@@ -55,7 +55,7 @@ class Watch:
                     raise
                 await asyncio.sleep(DEBOUNCE_MS / 1000)
             except (OSError, RuntimeError) as error:
-                self.trouble = (
+                self.problem = (
                     f"changes are not noticed immediately, only at the next rescan ({error}). If a "
                     "limit is reached, increase fs.inotify.max_user_watches and "
                     "fs.inotify.max_user_instances"
@@ -81,7 +81,7 @@ class Watch:
                 yield_on_timeout=True,
                 recursive=False,
             ):
-                self.trouble = ""
+                self.problem = ""
                 differs = await run_in_thread(self._existing_directories) != directories
                 if changes or differs:
                     self._on_hint()

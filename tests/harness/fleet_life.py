@@ -160,7 +160,7 @@ class FleetLife:
     # ---- people
 
     def _fill_quota(self) -> None:
-        """Somebody else uses what is left of the quota for a while."""
+        """Another team uses what is left of the quota for a while."""
         self._quota_full_until = self._now + PASS * self._rng.randint(5, 40)
 
     def _stop(self) -> None:

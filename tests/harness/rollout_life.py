@@ -42,7 +42,7 @@ class RolloutLife(FleetLife):
         self.fleet = replace(self.fleet, update=update)
 
     def _suspend(self) -> None:
-        """Somebody suspends one process for a while."""
+        """A user suspends one process for a while."""
         process = self._rng.choice([Process.CREATE, Process.DELETE, Process.DRIFT])
         until = self._now + PASS * self._rng.randint(1, 15)
         pause = Suspension(process, "ana", "audit", until)
@@ -55,12 +55,12 @@ class RolloutLife(FleetLife):
                 self._tags.pop(name, None)
 
     def _control(self) -> None:
-        """Somebody pauses, resumes or restarts the rollout."""
+        """A user pauses, resumes or restarts the rollout."""
         context = build_context(self.fleet, self._observe(), Memory(), self._now)
         self._tags[tags.ROLLOUT] = after_action(context, self._rng.choice(list(Action)))
 
     def _edit_update(self) -> None:
-        """Somebody adds or removes ``update``."""
+        """A user adds or removes ``update``."""
         update = replace(self.fleet.update, rolling=not self.fleet.update.rolling)
         self.fleet = replace(self.fleet, update=update)
 

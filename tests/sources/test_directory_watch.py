@@ -24,7 +24,7 @@ def test_watch_notifies_of_changes(tmp_path: Path) -> None:
             hinted.clear()
             (tmp_path / name).touch()
         await asyncio.wait_for(hinted.wait(), 20)
-        assert (watch.trouble, watch.starts) == ("", 1)
+        assert (watch.problem, watch.starts) == ("", 1)
         watching.cancel()
 
     asyncio.run(scenario())
@@ -43,7 +43,7 @@ def test_names_in_latin_1(tmp_path: Path) -> None:
             hinted.clear()
             (tmp_path / os.fsdecode(name)).touch()
         await asyncio.wait_for(hinted.wait(), 20)
-        assert (watch.trouble, watching.done()) == ("", False)
+        assert (watch.problem, watching.done()) == ("", False)
         watching.cancel()
 
     asyncio.run(scenario())

@@ -37,7 +37,7 @@ async def reaction_times(path: Path, edit: Callable[[int], object]) -> list[floa
     clock = WallClock()
     seconds: list[float] = []
     source = open_source(str(path), clock)
-    async with watching_specs([source], rescan_seconds=3_600.0) as (_intake, recorder):
+    async with watching_specs([source], rescan_seconds=3_600.0) as (_watcher, recorder):
         await recorder.until(lambda now: len(active_replicas(now)) == FLEETS)
         for replicas in range(2, 2 + EDITS):
             await asyncio.to_thread(edit, replicas)

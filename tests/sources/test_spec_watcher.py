@@ -72,7 +72,7 @@ def test_changes_are_seen_without_rescan(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         sources = [open_source(str(path), ScriptedClock()) for path in paths]
-        async with watching_specs(sources, rescan_seconds=3_600.0) as (_intake, recorder):
+        async with watching_specs(sources, rescan_seconds=3_600.0) as (_watcher, recorder):
             await recorder.until(lambda now: active_replicas(now) == {"a": 1, "b": 1, "c": 1})
             repository.commit(a=2)
             await recorder.until(lambda now: active_replicas(now)["a"] == 2)
@@ -108,7 +108,7 @@ def test_recreated_directory_is_watched(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         source = PlainSource(str(specs), ScriptedClock())
-        async with watching_specs([source], rescan_seconds=3_600.0) as (_intake, recorder):
+        async with watching_specs([source], rescan_seconds=3_600.0) as (_watcher, recorder):
             await recorder.until(lambda now: active_replicas(now) == {"a": 1})
             for number in (2, 3):
                 shutil.rmtree(specs)
@@ -130,7 +130,7 @@ def test_path_created_later_is_read(tmp_path: Path) -> None:
     async def scenario() -> None:
         source = open_source(str(specs), ScriptedClock())
         # A source that is given twice counts once. Otherwise each of its fleets would be defined twice.
-        async with watching_specs([source, source], rescan_seconds=3_600.0) as (_intake, recorder):
+        async with watching_specs([source, source], rescan_seconds=3_600.0) as (_watcher, recorder):
             now = await recorder.until(lambda now: now.sources[0].error is not None)
             assert len(now.sources) == 1
             write(specs / "a.yaml", spec("a", 1))
@@ -146,7 +146,7 @@ def test_rescan_finds_unnoticed_changes(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         source = PlainSource(str(tmp_path / "specs"), ScriptedClock())
-        async with watching_specs([source], rescan_seconds=0.2) as (_intake, recorder):
+        async with watching_specs([source], rescan_seconds=0.2) as (_watcher, recorder):
             await recorder.until(lambda now: active_replicas(now) == {"a": 1})
             write(hidden, spec("a", 2))
             await recorder.until(lambda now: active_replicas(now) == {"a": 2})
@@ -161,7 +161,7 @@ def test_failing_source_affects_no_other(tmp_path: Path) -> None:
     async def scenario() -> None:
         sources: list[SpecSource] = [PlainSource(str(tmp_path), ScriptedClock())]
         sources.append(FakeSource("/strange", ValueError("odd")))
-        async with watching_specs(sources) as (_intake, recorder):
+        async with watching_specs(sources) as (_watcher, recorder):
             now = await recorder.until(lambda now: active_replicas(now) == {"a": 1})
             error = now.sources[1].error
             assert error is not None
@@ -179,7 +179,7 @@ def test_hanging_source_delays_no_other(tmp_path: Path) -> None:
     async def scenario() -> None:
         sources: list[SpecSource] = [PlainSource(str(tmp_path), ScriptedClock())]
         sources.append(FakeSource("/strange", released))
-        async with watching_specs(sources, read_limit_seconds=0.2) as (_intake, recorder):
+        async with watching_specs(sources, read_limit_seconds=0.2) as (_watcher, recorder):
             now = await recorder.until(lambda now: active_replicas(now) == {"a": 1})
             error = now.sources[1].error
             assert error is not None
@@ -201,7 +201,7 @@ def test_last_good_specs_survive_restart(tmp_path: Path) -> None:
     source = PlainSource(str(specs), ScriptedClock())
 
     async def before() -> None:
-        async with watching_specs([source], last_good=LastGoodSpecs(state)) as (_intake, recorder):
+        async with watching_specs([source], last_good=LastGoodSpecs(state)) as (_watcher, recorder):
             await recorder.until(lambda now: len(active_replicas(now)) == 4)
 
     async def after() -> None:
@@ -256,7 +256,7 @@ def test_interruption_survives_restart(tmp_path: Path) -> None:
     source = PlainSource(str(specs), ScriptedClock())
 
     async def interrupted_since(ready: Callable[[AcceptedSpecs], bool]) -> datetime | None:
-        async with watching_specs([source], last_good=LastGoodSpecs(state)) as (_intake, recorder):
+        async with watching_specs([source], last_good=LastGoodSpecs(state)) as (_watcher, recorder):
             (one,) = (await recorder.until(ready)).specs
             return one.in_force_since
 
@@ -279,7 +279,7 @@ def test_revision_survives_restart(tmp_path: Path) -> None:
         async with watching_specs(
             [GitSource(str(repository.path))], last_good=LastGoodSpecs(state)
         ) as (
-            _intake,
+            _watcher,
             recorder,
         ):
             await recorder.until(lambda now: active_replicas(now) == {"a": 2})

@@ -147,6 +147,6 @@ def _text(fleet: Fleet, rows: list[dict[str, Json]], plan: Plan) -> str:
             f"  [{'#' * filled}{'.' * (_BAR - filled)}]  {updated} of {desired} up to date"
         )
         if row["waits"]:
-            lines.append(f"  waits: {row['waits']}")
+            lines.append(f"  waiting: {row['waits']}")
     lines += [f"  -/+ {one.instance}: {one.detail}" for one in plan.waiting]
     return "\n".join(lines) + "\n"

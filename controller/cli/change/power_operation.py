@@ -85,7 +85,7 @@ async def _check(request: PowerRequest, fleet: Fleet, composition: Composition) 
     why = power.refusal(context, member, request.operation)
     if why and not request.force:
         raise CommandError(
-            f"{member.name} is left alone: {why}", hint="to do it nevertheless, add --force"
+            f"{member.name} was not changed: {why}", hint="to proceed anyway, add --force"
         )
     return report
 

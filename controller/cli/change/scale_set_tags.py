@@ -116,7 +116,7 @@ async def _after_deletions(
         await clock.sleep(_POLL_SECONDS)
         report = await run_pass(fleet, provider, clock, dry_run=True)
     raise CommandError(
-        f"{fleet.name}: VMs have been deleted for ten minutes, and a change of the scale set could stop that",
+        f"{fleet.name}: a deletion is still running after ten minutes, and changing the scale set could interrupt it",
         hint="try again later",
     )
 

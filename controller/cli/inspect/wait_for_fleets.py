@@ -51,7 +51,7 @@ class _Waiting:
     stalled_since: dict[str, datetime] = field(default_factory=dict)
     known: set[str] = field(default_factory=set)
 
-    def judge(self, result: ViewResult, now: datetime) -> Mapping[str, Item]:
+    def evaluate(self, result: ViewResult, now: datetime) -> Mapping[str, Item]:
         """Report fleets that now meet the condition, and return the others. Raises ``CommandError`` if one is stalled."""
         self.known |= {str(fleet.get("name")) for fleet in result.items}
         rest: dict[str, Item] = {name: {"name": name} for name in sorted(self.known)}
@@ -127,7 +127,7 @@ async def _until(
         await clock.sleep(interval)
     if not result.items:
         raise CommandError("no fleets found")
-    while rest := work.judge(result, clock.now):
+    while rest := work.evaluate(result, clock.now):
         left = end - clock.elapsed
         if left <= 0:
             raise _time_is_up(rest, work.goal, seconds)

@@ -350,7 +350,7 @@ def _check_unique_names(
 ) -> dict[str, Claim]:
     """Freeze fleets whose name another scale set of the resource group has: their VMs would have the same names.
 
-    The one that had it before goes on: a new spec never freezes it.
+    The fleet that had it first stays managed: a new spec never freezes it.
     """
     users: dict[tuple[str, str], list[Claim]] = defaultdict(list)
     for one in claims.values():

@@ -105,7 +105,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     outside, protected = _count_kept(fleet, observed, now)
     removed = before - outside - max(protected, fleet_deletion.desired(fleet))
     if not fleet.absent:
-        # While VMs are replaced, there are some in addition. Nobody asked for fewer.
+        # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
         removed -= min(max(0, members - fleet.replicas), _count_replaced(observed, now))
     return Removal(groups, before, max(0, removed))
 

@@ -39,7 +39,7 @@ def _too_few(context: PlanningContext, member: Member) -> str:
     if len(others) < pool.replicas - 1:
         where = f" of pool {pool.name}" if pool.name else ""
         words = f"without it, {len(others)} of {pool.replicas} VMs{where} would serve"
-        return f"{words}; one may be missing at a time"
+        return f"{words}; only one may be unavailable at a time"
     return ""
 
 

@@ -242,7 +242,7 @@ def _unfilled(context: PlanningContext, present: Sequence[Member]) -> Counter[st
 def _guards(context: PlanningContext, present: Sequence[Member], early: int) -> list[DeletionGuard]:
     """Return the rules that keep marked VMs until others serve.
 
-    VMs that do not serve and that nobody replaces are not waited for, or one of them would stop every replacement.
+    VMs that do not serve and are not being replaced are not waited for, or one of them would stop every replacement.
     """
     availability = count_serving(context, present)
     stuck: dict[str | None, int] = {

@@ -98,9 +98,9 @@ def _read(path: Path, user: int) -> _FileContent:
 def _problem(path: Path, facts: os.stat_result, link: os.stat_result, user: int) -> str:
     """Return why a file could be from a user who may not approve anything."""
     trusted = {0, user}
-    stranger = next((one.st_uid for one in (facts, link) if one.st_uid not in trusted), None)
-    if stranger is not None:
-        whose = f"it belongs to {name_of_user(stranger)}"
+    untrusted = next((one.st_uid for one in (facts, link) if one.st_uid not in trusted), None)
+    if untrusted is not None:
+        whose = f"it belongs to {name_of_user(untrusted)}"
     elif not stat.S_ISREG(facts.st_mode):
         whose = "it is not a file"
     elif facts.st_mode & stat.S_IWOTH:

@@ -77,7 +77,7 @@ class ServiceLog:
     def audit(self, trail: Trail) -> None:
         """Log messages of the audit trail and each new record, whose ``head`` is an anchor.
 
-        Whoever can change the trail can change its anchor file too, but not a log that is kept elsewhere. On Kubernetes
+        A user with write access to the trail can change its anchor file too, but not a log that is kept elsewhere. On Kubernetes
         the log can outlive the trail.
         """
         messages, trail.messages = trail.messages, []

@@ -115,7 +115,7 @@ class SpecWatcher:
         """Problems with reading specs that are no errors: edits without a commit, missing file notifications and so on."""
         found = [self._load_problem, self._save_problem]
         for watched in self._watched:
-            found += (watched.warning, watched.watch.trouble)
+            found += (watched.warning, watched.watch.problem)
         return tuple(one for one in found if one)
 
     @property

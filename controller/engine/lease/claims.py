@@ -1,4 +1,4 @@
-"""The claims of processes on fleets, published in the lease store: who may change which fleet.
+"""The claims of processes on fleets, published in the lease store: which process may change which fleet.
 
 A process publishes the fleets that it claims with a lease of its own, ``claims/SHARD/PROCESS-NUMBER``. After that it
 reads the claims of all processes. It may change a fleet only if no other process claimed it then. Of two processes

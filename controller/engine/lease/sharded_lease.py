@@ -227,7 +227,7 @@ class DaemonShardLease(ShardLease):
         await self._remove_ended_processes(records)
 
     async def release(self) -> None:
-        """Withdraw all claims. The shared leases end by themselves when no process renews them."""
+        """Withdraw all claims. The shared leases expire when no process renews them."""
         try:
             await self.claims.withdraw()
             self._announce()

@@ -1,7 +1,7 @@
 """Reads Azure's instance protection of the VMs that a plan deletes, and plans again without the protected ones.
 
 Azure shows the protection only for one VM at a time, so it is read for the candidates alone: as many as one batch has.
-Without the permission to read it, deletions go on as if there were none.
+Without the permission to read it, deletions continue as if there were none.
 """
 
 from __future__ import annotations

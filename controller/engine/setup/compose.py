@@ -61,7 +61,7 @@ class Settings:
     mutation_seconds: float | None = None
 
 
-def _no_doubt() -> None:
+def _no_problem() -> None:
     return None
 
 
@@ -82,7 +82,7 @@ class Composition:
     clock: DaemonClock
     region: SimulatedRegion | None = None
     close: Callable[[], Awaitable[None]] | None = None
-    clock_problem: Callable[[], str | None] = _no_doubt
+    clock_problem: Callable[[], str | None] = _no_problem
     clock_epoch: Callable[[], int] = _same_epoch
     monotonic_clock: MonotonicClock = field(default_factory=WallClock)
 

@@ -1,7 +1,7 @@
 """Runs coroutines in an event loop that SIGTERM ends.
 
 A handler that raises an exception is not enough: asyncio only logs what is raised in its callbacks, Python ignores what
-is raised in destructors, and a task keeps its exception until another one awaits it. The program would go on, and hold the
+is raised in destructors, and a task keeps its exception until another one awaits it. The program would continue, and hold the
 locks of its fleets.
 """
 

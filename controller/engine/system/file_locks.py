@@ -72,7 +72,7 @@ class HostLocks:
         )
 
     def _create_directory(self) -> None:
-        """Create the directory, and close it to other users: whoever can open a lock file can lock it."""
+        """Create the directory, and close it to other users: read access to a lock file is enough to lock it."""
         make_private_directory(self._directory.parent)
         make_private_directory(self._directory, ignored_by_git=False)
         mode = stat.S_IMODE(self._directory.stat().st_mode)

@@ -20,7 +20,7 @@ class FileWatcher(Protocol):
     """Reports when the files of a source may have changed."""
 
     @property
-    def trouble(self) -> str:
+    def problem(self) -> str:
         """Why changes are not noticed at the moment; empty if they are."""
         ...
 

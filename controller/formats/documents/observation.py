@@ -118,7 +118,7 @@ def _observed(ref: ScaleSetRef, shape: FleetShape, observed_at: datetime) -> Obs
         catalog=shape.catalog.value() if shape.catalog else None,
         orphans=None
         if shape.leftovers is None
-        else tuple(leftover.value() for leftover in shape.leftovers),
+        else tuple(orphan.value() for orphan in shape.leftovers),
     )
 
 
@@ -153,25 +153,23 @@ def _fleet_entry(observed: Observed, spec_sizes: frozenset[str] | None) -> dict[
         sizes = None if spec_sizes is None else spec_sizes | _sizes_in_use(observed)
         entry["catalog"] = _catalog_entry(observed.catalog, sizes)
     if observed.orphans is not None:
-        entry["leftovers"] = [_leftover_entry(leftover) for leftover in observed.orphans]
+        entry["leftovers"] = [_orphan_entry(orphan) for orphan in observed.orphans]
     return entry
 
 
-def _leftover_entry(leftover: OrphanedResource) -> dict[str, Json]:
+def _orphan_entry(orphan: OrphanedResource) -> dict[str, Json]:
     entry: dict[str, Json] = {
-        "id": leftover.id,
-        "kind": str(leftover.kind),
-        "tags": dict(leftover.tags),
-        "confirmed": leftover.confirmed,
-        "usedBy": leftover.used_by,
-        "ownerExists": leftover.owner_exists,
-        "createdAt": time_text(leftover.created_at) if leftover.created_at else None,
-        "ownerCreatedAt": time_text(leftover.owner_created_at)
-        if leftover.owner_created_at
-        else None,
-        "osDisk": leftover.os_disk or None,
-        "deletedWithNic": leftover.deleted_with_nic or None,
-        "deletedVm": leftover.deleted_vm,
+        "id": orphan.id,
+        "kind": str(orphan.kind),
+        "tags": dict(orphan.tags),
+        "confirmed": orphan.confirmed,
+        "usedBy": orphan.used_by,
+        "ownerExists": orphan.owner_exists,
+        "createdAt": time_text(orphan.created_at) if orphan.created_at else None,
+        "ownerCreatedAt": time_text(orphan.owner_created_at) if orphan.owner_created_at else None,
+        "osDisk": orphan.os_disk or None,
+        "deletedWithNic": orphan.deleted_with_nic or None,
+        "deletedVm": orphan.deleted_vm,
     }
     optional = ("osDisk", "deletedWithNic", "deletedVm")
     return {key: value for key, value in entry.items() if value is not None or key not in optional}

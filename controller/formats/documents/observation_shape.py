@@ -276,7 +276,7 @@ class CatalogShape(Shape):
         )
 
 
-class LeftoverShape(Shape):
+class OrphanShape(Shape):
     """An orphaned NIC, disk or public IP address. It is deleted only if it is ``confirmed`` and has a ``deletedVm``."""
 
     id: Text
@@ -309,7 +309,7 @@ class FleetShape(Shape):
     reserved_at: Moment | None = None
     group: GroupShape | None = None
     catalog: CatalogShape | None = None
-    leftovers: tuple[LeftoverShape, ...] | None = None
+    leftovers: tuple[OrphanShape, ...] | None = None
 
     @model_validator(mode="after")
     def _possible(self) -> Self:

@@ -65,11 +65,11 @@ def an_orphan(
     marked = {} if minutes is None else marked_at(minutes, vm)
     own = OURS if kind is OrphanKind.DISK else {}
     arm_id = f"{REF.resource_group_id}/providers/{PATHS[kind]}/{name}"
-    leftover = OrphanedResource(
+    orphan = OrphanedResource(
         arm_id, kind, {**own, **marked}, confirmed=True, owner_exists=False, deleted_vm=vm
     )
     more: Mapping[str, str] = over.pop("more_tags", {})
-    return replace(leftover, tags={**leftover.tags, **more}, **over)
+    return replace(orphan, tags={**orphan.tags, **more}, **over)
 
 
 def a_disk(
@@ -84,9 +84,9 @@ def marked_at(minutes: float, vm: str) -> dict[str, str]:
     return tags.orphan_tags(REF, vm, NOW - timedelta(minutes=minutes))
 
 
-def observed_with(*leftovers: OrphanedResource, **over: Any) -> Observed:
+def observed_with(*orphans: OrphanedResource, **over: Any) -> Observed:
     """An observation with these orphaned resources. VMs 5 to 10 exist, 1 to 4 are deleted, all numbers are settled."""
-    seen = observed(members_in({"1": 2, "2": 2, "3": 2}, first=5), orphans=leftovers)
+    seen = observed(members_in({"1": 2, "2": 2, "3": 2}, first=5), orphans=orphans)
     return replace(seen, **over)
 
 

@@ -84,7 +84,7 @@ def test_removed_mark_keeps_a_resource() -> None:
 @pytest.mark.parametrize("owner", ["", "ek-another-fleet"])
 @pytest.mark.parametrize("is_changed_later", [False, True])
 def test_changed_owner_tag_keeps_a_resource(owner: str, *, is_changed_later: bool) -> None:
-    """A disk whose owner tag somebody removed or changed is kept and reported, and does not block the plan."""
+    """A disk whose owner tag a user removed or changed is kept and reported, and does not block the plan."""
     disk = a_disk(minutes=None)
     changed = replace(disk, tags={tags.OWNER: owner} if owner else {})
     memory = owned_by_deleted.note_deletions(Memory(), [a_member_with(disk)])

@@ -1,4 +1,4 @@
-"""Region, zones and fault domains of an existing scale set are facts; the spec only wishes."""
+"""Region, zones and fault domains of an existing scale set override the spec."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ def test_tag_can_be_read_again() -> None:
     "value", [None, "", "a", "41", "41ab", "x", "-3a", "41a,42a", "9" * 9 + "a"]
 )
 def test_damaged_entries_are_ignored(value: str | None) -> None:
-    """A tag that somebody else has changed replaces no VM."""
+    """A tag that another tool has changed replaces no VM."""
     assert parse_marks(value) == ()
 
 

@@ -21,7 +21,7 @@ from tests.harness.builders import NOW, a_fleet, a_member, a_pool, members_in, o
 TEN_MINUTES = timedelta(minutes=10)
 
 
-def sick(member: Member, **over: object) -> Member:
+def failing(member: Member, **over: object) -> Member:
     """The VM with an application that does not answer."""
     return replace(member, instance=replace(member.instance, health=Health.UNHEALTHY, **over))
 
@@ -47,14 +47,14 @@ def plan_after(
 
 
 NINE = members_in({"1": 3, "2": 3, "3": 3})
-ONE_SICK = (sick(NINE[0]), *NINE[1:])
+ONE_FAILING = (failing(NINE[0]), *NINE[1:])
 
 
 def test_unhealthy_vm_is_replaced() -> None:
     """After ten minutes the VM is marked; then a new one is created and the old one deleted."""
-    assert plan_after(9, ONE_SICK).leaving is None
-    assert plan_after(10, ONE_SICK).leaving == "1u"
-    made = plan_after(11, ONE_SICK, marks="1u")
+    assert plan_after(9, ONE_FAILING).leaving is None
+    assert plan_after(10, ONE_FAILING).leaving == "1u"
+    made = plan_after(11, ONE_FAILING, marks="1u")
     assert (made.victims, len(made.creates)) == (("web-000001",), 1)
     assert made.deletes[0].inferred
 
@@ -68,33 +68,33 @@ def test_recovered_vm_is_kept() -> None:
 def test_without_repair_it_is_reported() -> None:
     """L1: without the block, unhealthy VMs are only reported."""
     fleet = a_fleet(pools=(a_pool(9),))
-    made = plan_after(60, ONE_SICK, fleet)
+    made = plan_after(60, ONE_FAILING, fleet)
     assert (made.steps, made.leaving) == ((), None)
     assert any("web-000001 is unhealthy" in note for note in made.notes)
 
 
 def test_common_cause_stops_repair() -> None:
     """While more than a fifth of the VMs are unhealthy, none is replaced."""
-    members = (*(sick(one) for one in NINE[:3]), *NINE[3:])
+    members = (*(failing(one) for one in NINE[:3]), *NINE[3:])
     assert plan_after(60, members).leaving is None
 
 
 def test_suspect_zone_is_left_alone() -> None:
     """L26: if half of the VMs of a zone are unhealthy, none of them is replaced."""
     many = members_in({"1": 4, "2": 8, "3": 8})
-    members = (sick(many[0]), sick(many[1]), *many[2:])
+    members = (failing(many[0]), failing(many[1]), *many[2:])
     assert plan_after(60, members).leaving is None
-    spread = (sick(many[0]), *many[1:4], sick(many[4]), *many[5:])
+    spread = (failing(many[0]), *many[1:4], failing(many[4]), *many[5:])
     assert plan_after(60, spread).leaving is not None
 
 
 def test_new_vm_is_not_replaced_again() -> None:
     """A successor that is unhealthy, too, is replaced after an hour: probably the VM is not the cause."""
     more = {tags.REPLACES: "web-000099"}
-    again = sick(a_member(10, "1"), tags=more, created_at=NOW - timedelta(minutes=50))
+    again = failing(a_member(10, "1"), tags=more, created_at=NOW - timedelta(minutes=50))
     members = (again, *NINE[1:])
     assert plan_after(30, members).leaving is None
-    older = sick(again, created_at=NOW - timedelta(minutes=70))
+    older = failing(again, created_at=NOW - timedelta(minutes=70))
     assert plan_after(30, (older, *NINE[1:])).leaving == "10u"
 
 
@@ -103,10 +103,10 @@ def test_limits_apply(over: dict[str, object]) -> None:
     """``maxDelete: 0`` and a suspension of repair keep the VM."""
     pause = Suspension(Process.REPAIR, "ana", "audit", NOW + TEN_MINUTES)
     over = {"suspensions": (pause,)} if "suspensions" in over else over
-    assert plan_after(60, ONE_SICK, fleet_of(9, **over)).leaving is None
+    assert plan_after(60, ONE_FAILING, fleet_of(9, **over)).leaving is None
 
 
 def test_adopted_vm_is_kept() -> None:
     """An adopted VM may hold data, so it is only reported."""
     own = replace(a_member(10, name="db1", tags={tags.ADOPTED: "db1"}), fingerprint=None)
-    assert plan_after(60, (sick(own), *NINE[1:])).leaving is None
+    assert plan_after(60, (failing(own), *NINE[1:])).leaving is None

@@ -108,7 +108,7 @@ def test_tenth_of_a_pool_at_a_time() -> None:
     marked = [one for one in made.leaving.split() if one.endswith("a")]
     assert len(marked) == 3
     assert plan_with(made.leaving, members, fleet).leaving is None
-    # Even if somebody marks all by hand, three are replaced.
+    # Even if a user marks all by hand, three are replaced.
     assert len(plan_with(every.lower(), members, fleet).creates) == 3
 
 
@@ -125,21 +125,21 @@ def test_locked_vm_waits() -> None:
 
 def test_unhealthy_vm_comes_first() -> None:
     """L20: a VM that does not serve takes the place of a marked one that does."""
-    sick = replace(SIX[3], instance=replace(SIX[3].instance, health=Health.UNHEALTHY))
-    assert plan_with("3a 4A", (*SIX[:3], sick, *SIX[4:])).leaving == "3A 4a"
+    failing = replace(SIX[3], instance=replace(SIX[3].instance, health=Health.UNHEALTHY))
+    assert plan_with("3a 4A", (*SIX[:3], failing, *SIX[4:])).leaving == "3A 4a"
 
 
 def test_unhealthy_vm_does_not_wait() -> None:
     """A marked VM that does not serve is deleted while its successor is created."""
-    sick = replace(SIX[3], instance=replace(SIX[3].instance, health=Health.UNHEALTHY))
-    made = plan_with("4a", (*SIX[:3], sick, *SIX[4:]))
+    failing = replace(SIX[3], instance=replace(SIX[3].instance, health=Health.UNHEALTHY))
+    made = plan_with("4a", (*SIX[:3], failing, *SIX[4:]))
     assert (made.victims, len(made.creates)) == (("web-000004",), 1)
 
 
 def test_broken_vm_does_not_stop_replacements() -> None:
-    """If nobody repairs an unhealthy VM, the others are replaced nevertheless."""
-    sick = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
-    assert plan_with("4a", (sick, *SIX[1:], a_member(7, "2"))).victims == ("web-000004",)
+    """If an unhealthy VM is not repaired, the others are replaced nevertheless."""
+    failing = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
+    assert plan_with("4a", (failing, *SIX[1:], a_member(7, "2"))).victims == ("web-000004",)
 
 
 @pytest.mark.parametrize("process", [Process.CREATE, Process.DELETE])
@@ -201,10 +201,10 @@ def test_surplus_vms_leave_without_quota() -> None:
 
 def test_repair_respects_max_delete() -> None:
     """If an evicted VM is deleted in the same pass, an unhealthy one waits for the next."""
-    sick = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
+    failing = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
     evicted = a_member(6, "3", priority=Priority.SPOT, power_state=PowerState.DEALLOCATED)
     fleet = a_fleet(pools=(a_pool(6),), repair=Repair(10))
-    made = plan_with("1u", (sick, *SIX[1:5], evicted), fleet)
+    made = plan_with("1u", (failing, *SIX[1:5], evicted), fleet)
     assert made.victims == ("web-000006",)
     assert [one.reason for one in made.waiting] == [Prevented.MAX_DELETE]
 

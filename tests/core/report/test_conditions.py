@@ -204,16 +204,16 @@ def test_changed_conditions() -> None:
 def test_every_freeze_reason_is_shown(reason: FreezeReason) -> None:
     """Each reason for a freeze is shown in Frozen, and in Stalled if it needs manual action."""
     freeze = Freeze(reason, "because")
-    standing = AcceptedSpec("k", "web", "/specs", a_fleet(), freeze, "content:1", NOW)
-    stop = stop_cause(standing)
+    in_force = AcceptedSpec("k", "web", "/specs", a_fleet(), freeze, "content:1", NOW)
+    stop = stop_cause(in_force)
     history = conditions_after(
-        None, ready_facts(freeze=stop, spec_version=spec_version(standing)), NOW
+        None, ready_facts(freeze=stop, spec_version=spec_version(in_force)), NOW
     )
     assert history.condition("Frozen").reason == reason.value
     passing = reason.value in {"NotReadYet", "SourceUnreadable", "SourceIncomplete"}
     assert (history.condition("Stalled").status is ConditionStatus.TRUE) is not passing
-    assert spec_version(standing) == (a_fleet().spec_digest if passing else f"{reason}: because")
-    assert stop_cause(replace(standing, freeze=None)) is None
+    assert spec_version(in_force) == (a_fleet().spec_digest if passing else f"{reason}: because")
+    assert stop_cause(replace(in_force, freeze=None)) is None
 
 
 def test_approval_ends_a_freeze() -> None:

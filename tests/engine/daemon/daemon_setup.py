@@ -52,10 +52,8 @@ def accepted_spec(
 
 def accepted_specs(*fleets: Fleet | AcceptedSpec) -> AcceptedSpecs:
     """The accepted specs of these fleets, from one source."""
-    standings = tuple(
-        one if isinstance(one, AcceptedSpec) else accepted_spec(one) for one in fleets
-    )
-    return AcceptedSpecs(standings, (SourceStatus("specs", "content:1", NOW),))
+    in_force = tuple(one if isinstance(one, AcceptedSpec) else accepted_spec(one) for one in fleets)
+    return AcceptedSpecs(in_force, (SourceStatus("specs", "content:1", NOW),))
 
 
 @dataclass(eq=False)

@@ -128,7 +128,7 @@ class DatedProvider(Middleware):
 class IdleWatcher:
     """A file watcher that notices no change."""
 
-    trouble = ""
+    problem = ""
 
     async def run(self) -> None:
         """Wait until cancelled."""

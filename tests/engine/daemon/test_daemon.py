@@ -212,7 +212,7 @@ def test_dry_run_changes_nothing() -> None:
 
 
 class ThrottlingProvider(RecordingProvider):
-    """Throttles observations of fleets whose names begin with ``sick`` for half a minute."""
+    """Throttles observations of fleets whose names begin with ``slow`` for half a minute."""
 
     async def observe(
         self,
@@ -220,7 +220,7 @@ class ThrottlingProvider(RecordingProvider):
         names: Sequence[str] | None = None,
         leftovers: OrphanQuery | None = None,
     ) -> ScaleSetSnapshot:
-        if ref.name.startswith("sick"):
+        if ref.name.startswith("slow"):
             until = self.clock.now + timedelta(seconds=30)
             raise Throttled("TooManyRequests", "too many requests", until=until)
         return await super().observe(ref, names, leftovers)
@@ -233,10 +233,10 @@ class ThrottlingProvider(RecordingProvider):
 def test_throttled_fleets_do_not_delay_others(seed: int) -> None:
     """Twenty fleets that are always throttled do not delay the observation of a healthy one."""
     print(f"seed {seed}")
-    sick = [fleet_named(f"sick-{number}") for number in range(20)]
+    slow = [fleet_named(f"slow-{number}") for number in range(20)]
 
     async def script(setup: DaemonSetup) -> None:
-        setup.daemon.accept(accepted_specs(fleet_named("web"), *sick))
+        setup.daemon.accept(accepted_specs(fleet_named("web"), *slow))
         await setup.until(lambda: setup.converged("web"))
         setup.provider.lists.clear()
         await setup.clock.sleep(1800)

@@ -91,9 +91,9 @@ def test_sighup_reads_specs_again(tmp_path: Path) -> None:
 def _receive(systemd: socket.socket, first: str) -> str:
     """Wait for a message that begins with this line."""
     while True:
-        heard = systemd.recv(4096).decode()
-        if heard.startswith(first):
-            return heard
+        received = systemd.recv(4096).decode()
+        if received.startswith(first):
+            return received
 
 
 def test_open_pages_do_not_delay_shutdown(tmp_path: Path) -> None:

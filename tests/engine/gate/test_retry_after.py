@@ -77,7 +77,7 @@ def test_throttled_creations_do_not_delay_deletions() -> None:
 
 @dataclass(eq=False)
 class ThrottlingProvider(RecordingProvider):
-    """Takes a second for each creation. Those of ``sick`` are throttled after the first; others fail.
+    """Takes a second for each creation. Those of ``slow`` are throttled after the first; others fail.
 
     So slow start allows one creation at a time, and the creations of a wave wait for each other.
     """
@@ -88,9 +88,9 @@ class ThrottlingProvider(RecordingProvider):
         self.writes.append((self.clock.elapsed, change.ref.name, change.call))
         if change.call is middleware.Call.CREATE:
             await self.clock.sleep(1)
-            if change.ref.name != "sick":
+            if change.ref.name != "slow":
                 raise Transient("InternalServerError", "not now")
-            if change.names[0] > "sick-000001":
+            if change.names[0] > "slow-000001":
                 self.throttled_at.append(self.clock.elapsed)
                 until = self.clock.now + timedelta(seconds=QUARTER)
                 raise Throttled("TooManyRequests", "wait", until=until)
@@ -104,12 +104,12 @@ def test_waiting_creations_respect_retry_after(seed: int) -> None:
     fleets = [fleet_named(f"web-{number}", 20) for number in range(20)]
 
     async def script(setup: DaemonSetup) -> None:
-        setup.daemon.accept(accepted_specs(fleet_named("sick", 20), *fleets))
+        setup.daemon.accept(accepted_specs(fleet_named("slow", 20), *fleets))
         await setup.clock.sleep(300)
 
     setup, _ = run_daemon(script, seed=seed, around=ThrottlingProvider)
     assert isinstance(setup.provider, ThrottlingProvider)
-    sent = [at for at, name, verb in setup.provider.writes if (name, verb) == ("sick", "create")]
+    sent = [at for at, name, verb in setup.provider.writes if (name, verb) == ("slow", "create")]
     assert len(sent) > 1
     assert max(sent) < min(setup.provider.throttled_at)
 

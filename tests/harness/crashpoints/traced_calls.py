@@ -159,7 +159,7 @@ class TracedLocks(HostLocks):
 class SilentWatcher:
     """A watcher without notifications, because specs are read in every round."""
 
-    trouble = ""
+    problem = ""
 
     async def run(self) -> None:
         """Wait until cancelled."""

@@ -111,8 +111,8 @@ def _check_no_fleet_with_errors(specs: SpecSet, content: bytes, *, is_unknown: b
         end = next((start for start in starts if start > line), math.inf)
         inside = [error for error in specs.errors if line <= error.line < end]
         assert not inside, f"a fleet from a document with an error: {inside[0].code}"
-    is_told = is_unknown or not composed.ended_early
-    assert is_told, "the text ended early, but no broken spec represents the rest"
+    is_reported = is_unknown or not composed.ended_early
+    assert is_reported, "the text ended early, but no broken spec represents the rest"
 
 
 def _check_same_after_rewriting(content: bytes, specs: SpecSet) -> None:

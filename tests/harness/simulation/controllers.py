@@ -57,7 +57,7 @@ _MEMORY_HOURS = 2
 class SimulatedWatcher:
     """A directory watcher that is notified by the simulation."""
 
-    trouble = ""
+    problem = ""
 
     def __init__(self, cast: Controllers, on_hint: Callable[[], None]) -> None:
         self._controllers = cast

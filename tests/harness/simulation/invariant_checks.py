@@ -183,7 +183,7 @@ class InvariantChecker(GroundTruth):
     def _applied(self, process: Process, change: Change, before: list[InstanceRecord]) -> None:
         """Check a change that was applied. ``before`` are the VMs that existed before it."""
         self.world.record.hit(f"applied {change.verb}")
-        # If a proxy repeats a request, Azure refuses the second one, and nobody can know that the first was ours.
+        # If a proxy repeats a request, Azure refuses the second one, and the controller cannot know that the first was ours.
         if change.intent and not self.world.options.strength(Fault.REPEATED):
             self.evidence[process.host].applied(change.intent)
         if change.verb == "create":

@@ -141,7 +141,7 @@ class RareStates:
         self._join(one.ref, name, one.tags)
 
     def lose_tags(self) -> None:
-        """A nightly job replaces the tags of a VM or of a whole fleet. Somebody restores them later."""
+        """A nightly job replaces the tags of a VM or of a whole fleet. A user restores them later."""
         one, rng = self._choose(), self._world.rng
         if one is None:
             return

@@ -72,7 +72,7 @@ def test_other_results_are_no_failures(result: Reply) -> None:
 
 
 def test_successful_deletions_are_forgotten() -> None:
-    """A process that runs for a year remembers a limited number of deletions, although nobody asks for their results."""
+    """A process that runs for a year remembers a limited number of deletions, although their results are never read."""
     results = DeletionResults()
     for number in range(MAX_OPERATIONS + 10):
         results.remember(REF, [f"web-{number:06d}"], f"{OPERATION}/{number}")

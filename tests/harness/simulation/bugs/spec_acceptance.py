@@ -127,7 +127,7 @@ async def _stop_after_error(_self: Any, _part: str, begin: Any, stop: asyncio.Ev
         stop.set()
 
 
-async def _load_nothing(_intake: Any) -> None:
+async def _load_nothing(_watcher: Any) -> None:
     return None
 
 
