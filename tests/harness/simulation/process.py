@@ -138,6 +138,7 @@ def install_task_factory(loop: asyncio.AbstractEventLoop) -> None:
         of: asyncio.AbstractEventLoop,
         coroutine: Coroutine[Any, Any, T],
         context: Context | None = None,
+        **_: object,  # the name, since Python 3.13
     ) -> asyncio.Task[T]:
         nonlocal count
         count += 1

@@ -13,6 +13,7 @@ from providers.simulated.world import events
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from providers.simulated.model.records import InstanceRecord
     from providers.simulated.model.scenario import Scenario
     from tests.harness.simulation.world import World
 
@@ -35,7 +36,8 @@ def end_faults(world: World, without_faults: Scenario) -> None:
 def repair_vms(world: World) -> None:
     """Repair unhealthy VMs, as an operator would: Evenkeel does not, and the meltdown guard would block deletions.
 
-    Stopped voters are started again, because no voter is deleted without a majority. Lost owner tags are restored,
+    Stopped voters are started again, because no voter is deleted without a majority, and so are stopped VMs of pools,
+    because VMs of other pools are kept until they serve. Lost owner tags are restored,
     because a VM without one blocks creations. After one approval was used, the next deletion may need another.
     """
     if world.options.has_unusual_edits:
@@ -46,12 +48,17 @@ def repair_vms(world: World) -> None:
         failed_start = record.life.phase is Phase.START_FAILED and not record.eviction_policy
         if record.life.phase is Phase.DEGRADED:
             region.begin(replace(record, problem=None), Phase.RUNNING, now)
-        elif failed_start or (record.life.phase in _OFF and world.options.traits.quorum):
+        elif failed_start or (record.life.phase in _OFF and _is_waited_for(world, record)):
             region.begin(replace(record, problem=None), Phase.STARTING, now)
     for record in list(region.vms):
         if FLEET in record.tags and OWNER not in record.tags:
             restored = ForeignEdit(0, record.name, {OWNER: owner_mark(record.ref)})
             events.apply(region, restored, now)
+
+
+def _is_waited_for(world: World, stopped: InstanceRecord) -> bool:
+    traits = world.options.traits
+    return bool(traits.quorum or (traits.pools and world.checker.has_foreign_change(stopped.name)))
 
 
 def _without_hold(tags: Mapping[str, str]) -> dict[str, str]:
