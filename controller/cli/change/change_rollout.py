@@ -10,6 +10,7 @@ from controller.cli.change.scale_set_tags import TagChange, change_tags, observe
 from controller.cli.inspect.load_specs import load_specs, select_one
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.cli.terminal.screen import legible
 from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory
 from controller.core.model.tags import ROLLOUT
@@ -149,4 +150,4 @@ def _text(fleet: Fleet, rows: list[dict[str, Json]], plan: Plan) -> str:
         if row["waits"]:
             lines.append(f"  waiting: {row['waits']}")
     lines += [f"  -/+ {one.instance}: {one.detail}" for one in plan.waiting]
-    return "\n".join(lines) + "\n"
+    return legible("\n".join(lines)) + "\n"

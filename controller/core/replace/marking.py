@@ -104,7 +104,7 @@ def by_urgency(
 
 
 def _found(context: PlanningContext) -> dict[str, Reason]:
-    """Return the VMs that should be replaced although nobody asked for it, by their keys."""
+    """Return the VMs that should be replaced automatically, by their keys."""
     if not (context.fleet.update.rolling or context.fleet.repair):
         return {}
     marked = {mark.key for mark in present_marks(context) if mark.reason is Reason.UNHEALTHY}

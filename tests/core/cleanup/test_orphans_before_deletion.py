@@ -72,8 +72,8 @@ def test_missing_resource_stays_unconfirmed(sure: ScaleSetSnapshot) -> None:
     seen = observed_with(an_orphan(NIC, 600, confirmed=False))
     assert orphan_deletion.with_confirmed(seen, sure) == seen
     assert planned(seen).sweeps == ()
-    blind = replace(seen, orphans=None)
-    assert orphan_deletion.with_confirmed(blind, sure).orphans == ()
+    unreadable = replace(seen, orphans=None)
+    assert orphan_deletion.with_confirmed(unreadable, sure).orphans == ()
 
 
 def test_owners_missing_from_the_list() -> None:

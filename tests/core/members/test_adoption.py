@@ -83,7 +83,7 @@ def test_deleting_vm_is_not_adopted() -> None:
     assert made.steps == ()
 
 
-def test_adoption_deletes_nobody_without_approval() -> None:
+def test_adoption_deletes_no_vm_without_approval() -> None:
     """If ``replicas`` has no room for an adopted VM, another one is deleted only after an approval."""
     fleet = a_fleet(3, adopt=("legacy-1",))
     for is_owned in (False, True):

@@ -125,7 +125,7 @@ def test_old_tag_of_adopted_vm_is_ignored() -> None:
     assert pools_of((a_pool(0, name="main"),), foreign) == {"web-000001": "main"}
 
 
-def test_hung_vm_of_removed_pool_follows_no_other() -> None:
+def test_hung_vm_joins_no_other_pool() -> None:
     """A creation that hangs may still run, so it does not count towards another pool when its pool is removed."""
     hung = a_member(
         1,

@@ -191,8 +191,8 @@ def test_missing_vm_stops_the_batch() -> None:
 def test_unreadable_locks_stop_deleting() -> None:
     """If the locks cannot be read before the deletion, nothing is deleted."""
     provider = converged_provider(web(6))
-    blind = after_the_plan(provider, lambda shot: replace(shot, locks=None))
-    report = run(run_pass(web(3), blind, provider.region.clock))
+    unreadable = after_the_plan(provider, lambda shot: replace(shot, locks=None))
+    report = run(run_pass(web(3), unreadable, provider.region.clock))
     assert names(report.outcomes, Verb.DELETE) == []
     assert {one.sentence.partition(" is kept: ")[2] for one in report.outcomes} == {
         "the locks could not be read, so no VM is deleted"
@@ -210,8 +210,8 @@ def test_unreadable_locks_stop_deleting() -> None:
 )
 def test_failed_observation_stops_deleting(error: CallFailure, verdict: Verdict) -> None:
     """If the observation before the deletion fails, nothing is deleted."""
-    blind = CallFault(Call.OBSERVE, error, skip=2, times=9, retry_after=100.0)
-    provider = converged_provider(web(6), blind)
+    unreadable = CallFault(Call.OBSERVE, error, skip=2, times=9, retry_after=100.0)
+    provider = converged_provider(web(6), unreadable)
     report = one_pass(web(3), provider)
     assert [line.split()[2] for line in summarize(report.outcomes)] == ["-"] * 3
     assert report.verdict is verdict

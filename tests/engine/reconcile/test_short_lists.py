@@ -155,8 +155,8 @@ def test_creations_work_without_search(refusal: type[ProviderError]) -> None:
     provider = converged_provider(web(6))
     provider.region.delete_members(web(6).ref, ["web-000002"])
     provider.region.clock.advance(90)
-    blind = NoSearchProvider(provider, error=refusal("AuthorizationFailed", "no"))
-    report = run(run_pass(web(6), blind, provider.region.clock))
+    unreadable = NoSearchProvider(provider, error=refusal("AuthorizationFailed", "no"))
+    report = run(run_pass(web(6), unreadable, provider.region.clock))
     assert names(report.outcomes, Verb.CREATE) == ["web-000007"]
 
 
@@ -166,8 +166,8 @@ def test_vms_of_other_processes_are_read() -> None:
     clock = provider.region.clock
     before = run(run_pass(web(3), provider, clock))
     run(all_passes(web(6), provider))
-    blind = NoSearchProvider(with_short_lists(provider, 2))
-    after = run(run_pass(web(6), blind, clock, memory=before.memory))
+    unreadable = NoSearchProvider(with_short_lists(provider, 2))
+    after = run(run_pass(web(6), unreadable, clock, memory=before.memory))
     assert after.plan is not None
     assert (after.error, after.plan.creates) == (None, ())
     assert after.memory.members == tuple(f"web-{number:06d}" for number in range(1, 7))
@@ -208,10 +208,10 @@ def test_unreadable_locks_do_not_hide_vms() -> None:
 def test_all_names_are_read_without_search_permission() -> None:
     """Without permission to search, a new process reads every serial number by name."""
     provider = converged_provider(web(6))
-    blind = NoSearchProvider(
+    unreadable = NoSearchProvider(
         with_short_lists(provider, 2), error=Forbidden("AuthorizationFailed", "no")
     )
-    report = run(run_pass(web(6), blind, provider.region.clock))
+    report = run(run_pass(web(6), unreadable, provider.region.clock))
     assert report.plan is not None
     assert (report.plan.creates, report.memory.all_known_below) == ((), 7)
 

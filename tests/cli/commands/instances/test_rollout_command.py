@@ -104,3 +104,12 @@ def test_broken_template_stops_the_rollout(shell: Shell) -> None:
     assert [one["replacing"] for one in items] == [True, False, False, False]
     explained = shell.run("explain", "web/web-000001")
     assert "it is being replaced" in " ".join(explained.out.split())
+
+
+def test_control_characters_are_visible(shell: Shell) -> None:
+    """The status shows the escape codes in the reason of a hold, and does not send them to the terminal."""
+    _rolling(shell, replicas=1)
+    assert shell.run("rollout", "restart", "web").code == 0
+    hold = r'"evenkeel-hold": "reason=\u001b[2J", "evenkeel-fleet":'
+    _edit(shell, ".evenkeel/region.json", '"evenkeel-fleet":', hold)
+    assert r"\x1b[2J" in shell.run("rollout", "status", "web").out
