@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.engine.audit.hash_chain import (
@@ -26,6 +28,12 @@ if TYPE_CHECKING:
 
 PRIVATE = 0o600
 """Only the owner may read names of VMs and reasons."""
+
+MAX_RECORD_BYTES = 16 * 1024 * 1024
+"""The longest line that is read."""
+
+MAX_FILE_BYTES = 256 * 1024 * 1024
+"""The largest file that is continued. Files of a trail are closed long before that."""
 
 _HEAD_BYTES = 128
 _BLOCK_BYTES = 64 * 1024
@@ -188,14 +196,25 @@ def closed_files(path: Path) -> tuple[Path, ...]:
 def read_lines(path: Path) -> Iterator[tuple[str, bytes]]:
     """Return the lines of a file, each with its place ``name:number``. Raises OSError."""
     with path.open("rb") as file:
-        for number, line in enumerate(file, start=1):
+        for number, line in enumerate(iter(partial(file.readline, MAX_RECORD_BYTES + 1), b""), 1):
+            _check_size(f"line {number}", len(line), MAX_RECORD_BYTES)
             yield f"{path.name}:{number}", line
+
+
+def _check_size(what: str, size: int, limit: int) -> None:
+    if size > limit:
+        raise OSError(errno.EFBIG, f"{what} is larger than {limit // 2**20} MiB")
+
+
+def _head_bytes(head: Path) -> bytes:
+    with head.open("rb") as file:
+        return file.read(_BLOCK_BYTES)
 
 
 def read_head(path: Path) -> Anchor | None:
     """Return the anchor next to a trail; None if it is missing or damaged."""
     try:
-        found = json.loads(companion_file(path, "head").read_bytes())
+        found = json.loads(_head_bytes(companion_file(path, "head")))
         return Anchor(int(found["seq"]), str(found["hash"]))
     except (OSError, ValueError, LookupError, TypeError, OverflowError, RecursionError):
         return None
@@ -205,7 +224,7 @@ def is_copied(path: Path) -> bool:
     """Whether the files next to a trail were copied, for example from a backup. The anchor has the number of its own file."""
     head = companion_file(path, "head")
     try:
-        number = json.loads(head.read_bytes())["inode"]
+        number = json.loads(_head_bytes(head))["inode"]
         return type(number) is int and number != head.stat().st_ino
     except (OSError, ValueError, LookupError, TypeError, RecursionError):
         return False
@@ -290,7 +309,9 @@ def incomplete_tail(path: Path) -> tuple[int, bytes]:
     tail = b""
     with path.open("rb") as file:
         at = file.seek(0, os.SEEK_END)
+        _check_size("the file", at, MAX_FILE_BYTES)
         while at > 0:
+            _check_size("the last line", len(tail), MAX_RECORD_BYTES)
             size = min(_BLOCK_BYTES, at)
             at -= size
             file.seek(at)
