@@ -8,12 +8,14 @@ import os
 import resource
 import signal
 import socket
+import sys
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
 from controller.cli.output.daemon_text import DaemonDescriptions
 from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.engine.daemon.daemon import WORKERS
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.daemon.service import Service, ServiceSettings, version_of_this
 from controller.engine.gate.call_counts import MeteringMiddleware
@@ -27,6 +29,7 @@ from controller.engine.setup.leases import (
 from controller.engine.setup.sources import open_source
 from controller.engine.system.clock import WallClock
 from controller.engine.system.heap import limit_heaps
+from controller.engine.system.log_stream import without_blocking
 from controller.engine.system.state_directory import (
     AUDIT_FILE,
     StateDirectoryError,
@@ -132,7 +135,9 @@ class _Run:
     async def run(self) -> int:
         request, printer = self.request, self.request.printer
         log = PassLog(
-            "json" if printer.log_format == "json" else "console", details=printer.verbose > 0
+            "json" if printer.log_format == "json" else "console",
+            details=printer.verbose > 0,
+            stream=without_blocking(sys.stderr),
         )
         service: Service
 
@@ -177,6 +182,7 @@ class _Run:
             tokens=request.tokens,
             # Daemons that start together must not make their passes at the same times.
             seed=os.getpid(),
+            workers=WORKERS,
             # The file of a simulated region has one process at a time.
             controller=this_controller(self.lease) if self._is_azure else None,
         )
