@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.change.audit_recording import Recording, recorded
-from controller.cli.change.scale_set_tags import observed_of
+from controller.cli.change.scale_set_tags import failure_code, observed_of
 from controller.cli.inspect.load_specs import load_specs, select_one
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.terminal.exit_codes import CommandError, Exit
@@ -114,4 +114,4 @@ async def _operate(
     try:
         await provider.operate(fleet.ref, name, request.operation)
     except ProviderError as error:
-        raise CommandError(f"{name}: {error}") from error
+        raise CommandError(f"{name}: {error}", code=failure_code(error)) from error

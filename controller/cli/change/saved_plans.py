@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from controller.cli.change.scale_set_tags import failure_code
 from controller.cli.terminal.exit_codes import CommandError
 from controller.engine.reconcile.reconciler import apply_plan, reconcile_once
 from controller.engine.reconcile.replay import replay
@@ -59,12 +60,15 @@ def save_plan(file: Path, result: Result) -> None:
 def _replace(file: Path, text: str) -> None:
     """Write a file in one step, so that a full disk does not destroy the previous one. Raises ``OSError``."""
     target = file.resolve()
-    is_special = target.exists() and not target.is_file()
+    is_special = file.exists() and not file.is_file()
     if is_special or not os.access(target.parent, os.W_OK):
-        target.write_text(text, encoding="utf-8")
+        file.write_text(text, encoding="utf-8")
         return
     fresh = target.with_name(f"{target.name}.new")
     try:
+        if target.exists():
+            fresh.touch()
+            fresh.chmod(target.stat().st_mode)
         fresh.write_text(text, encoding="utf-8")
         fresh.replace(target)
     finally:
@@ -124,8 +128,12 @@ def _saved(file: Path, fleets: Sequence[Fleet]) -> Mapping[str, SavedPlan]:
 
 
 def _differences(saved: SavedPlan, report: PassReport) -> tuple[str, ...]:
+    """Return how a new plan differs from the saved one. Raises ``CommandError`` if there is no new one."""
     if report.plan is None:
-        return (f"{report.fleet}: {next(iter(report.error_messages), 'could not be observed')}",)
+        why = next(iter(report.error_messages), "could not be observed")
+        raise CommandError(
+            f"{report.fleet}: {why}; nothing was done", code=failure_code(report.error)
+        )
     return tuple(f"{report.fleet}: {line}" for line in plan_differences(saved, report.plan))
 
 

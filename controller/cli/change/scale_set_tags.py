@@ -6,12 +6,13 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.change.audit_recording import Recording, recorded
-from controller.cli.inspect.open_provider import open_provider
-from controller.cli.terminal.exit_codes import CommandError
+from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
+from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.model.steps import MarkSet, Reason
 from controller.core.report.phrases import some
 from controller.engine.reconcile.deletion import batch_may_run
 from controller.engine.reconcile.outcome import ExecutionContext
+from controller.engine.reconcile.pass_report import failure_verdict
 from controller.engine.reconcile.reconciler import run_pass
 from controller.spec.values import DeletionMode
 from providers.base import ScaleSetRequest
@@ -63,11 +64,18 @@ def change_tags(
         composition.run(_change(fleets, change, composition, wrap_provider, printer))
 
 
+def failure_code(error: ProviderError | None) -> Exit:
+    """Return the exit code of a command whose request has failed."""
+    return FAILURE_CODES.get(failure_verdict(error), Exit.ERROR) if error else Exit.ERROR
+
+
 def observed_of(report: PassReport) -> Observed:
     """Return the observation of a pass. Raises ``CommandError`` if it failed."""
     if report.observed is None:
         reason = next(iter(report.error_messages), "it could not be observed")
-        raise CommandError(f"{report.fleet}: {reason}; nothing was changed")
+        raise CommandError(
+            f"{report.fleet}: {reason}; nothing was changed", code=failure_code(report.error)
+        )
     return report.observed
 
 
@@ -95,7 +103,9 @@ async def _change(
             except ProviderError as error:
                 is_changed = isinstance(error, Conflict) and error.code == PRECONDITION_FAILED
                 if not is_changed or attempt == _ATTEMPTS:
-                    raise CommandError(f"{fleet.name}: {error}") from error
+                    raise CommandError(
+                        f"{fleet.name}: {error}", code=failure_code(error)
+                    ) from error
             report = await run_pass(fleet, provider, clock, dry_run=True)
 
 
