@@ -14,7 +14,7 @@ from providers.azure.documents.views import failure_of
 from providers.azure.http.responses import fault_of
 from providers.azure.reading import gather_limited
 from providers.base import Failure, ProvisioningState
-from providers.errors import FleetError
+from providers.errors import CallError, FleetError, Forbidden
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -75,6 +75,10 @@ class FailureDetails:
                 answer = await connection.get(operation, region=ref.location)
             except FleetError:
                 # Azure deletes finished operations after some time.
+                return _NO_REASON
+            except (CallError, Forbidden):
+                # The other VMs do not need this reason, and the next observation asks again.
+                self._operations[key] = operation
                 return _NO_REASON
             error = fault_of(answer)
             if error.levels:

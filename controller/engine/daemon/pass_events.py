@@ -17,7 +17,6 @@ from controller.core.report.step_reasons import SET, reasons_of
 from controller.engine.daemon.pass_facts import reason_of
 from controller.engine.reconcile.outcome import Verb
 from providers.base import PowerState, Priority
-from providers.errors import Conflict
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -202,8 +201,7 @@ def _of_outcomes(report: PassReport) -> Iterator[Event]:
             yield Event(
                 report.fleet, subject, _ACTION_EVENTS[one.verb], message, at=report.ended_at
             )
-        # After a conflict the next pass observes again; no action is needed.
-        elif one.error is not None and not isinstance(one.error, Conflict):
+        elif one.error is not None and one.is_reported:
             yield Event(
                 report.fleet,
                 subject,

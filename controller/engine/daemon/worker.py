@@ -28,7 +28,6 @@ from controller.engine.reconcile.reconciler import (
     incident_of,
     run_pass,
 )
-from providers.errors import Conflict
 
 if TYPE_CHECKING:
     import random
@@ -251,9 +250,8 @@ def has_failed(report: PassReport) -> bool:
     """Whether a pass made no progress because of an error: no observation, a refused plan, or only failed actions."""
     if report.plan is None or report.violations:
         return True
-    errors = [one.error for one in report.outcomes if one.error is not None]
     progress = any(one.accepted and one.verb in _PROGRESS for one in report.outcomes)
-    return not progress and any(not isinstance(error, Conflict) for error in errors)
+    return not progress and any(one.has_failed for one in report.outcomes)
 
 
 def is_in_progress(report: PassReport) -> bool:

@@ -20,6 +20,9 @@ T = TypeVar("T")
 LAST_CALL_SECONDS = 10.0
 """How long a call may take at least. A short time limit still allows one pass."""
 
+LAST_CHANGE_SECONDS = 30.0
+"""How long after the time limit the last pass may start changes."""
+
 
 class DeadlinePassed(Transient):
     """No answer came before the time limit of the command. Trying again would exceed it."""
@@ -46,6 +49,8 @@ class Deadline(Middleware):
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change. Raises ``OutcomeUnknown`` at the time limit, because it may have been made."""
         del change
+        if self._clock.elapsed > self._end + LAST_CHANGE_SECONDS:
+            raise DeadlinePassed("Timeout", "the time limit has passed, so the change was not sent")
         try:
             return await self._limited(call_next)
         except TimeoutError as error:

@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from providers.base import ScaleSet
 
 _PENDING_SERIAL = "its serial number is still pending; the next pass resolves it first"
+_STOPPED = "not sent: the pass was stopped earlier"
 _OLD_COUNT = "the VMs were counted too long ago; the next pass counts them again"
 _BATCH_IN_PROGRESS = "an earlier batch deletion is still in progress, and another one would stop it"
 
@@ -188,6 +189,8 @@ async def _delete_singly(
     """Delete VMs one by one, each after observing it again. The first is in ``fresh``."""
     for position, name in enumerate(names):
         rest = names[position:]
+        if progress.stopped:
+            return progress.with_outcomes(*(not_sent(Verb.DELETE, left, _STOPPED) for left in rest))
         if position and deletion_check.is_count_outdated(
             work.plan, work.observed, rest, counted_at, work.clock.now
         ):
@@ -208,7 +211,7 @@ async def _delete_singly(
             return progress.stopped_with(*(refused(Verb.DELETE, left, error) for left in rest))
         except ProviderError as error:
             noted = _with_unanswered(work, progress, error, fresh, (name,))
-            progress = noted.with_outcomes(refused(Verb.DELETE, name, error))
+            progress = noted.with_failure(refused(Verb.DELETE, name, error))
         else:
             noted = _with_owned_resources(progress, fresh, (name,))
             progress = noted.with_outcomes(accepted(Verb.DELETE, name, f"{name} is being deleted"))

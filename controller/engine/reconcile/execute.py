@@ -97,7 +97,7 @@ async def change_tags(work: ExecutionContext, progress: Progress) -> Progress:
         except PASS_ENDING_ERRORS as error:
             progress = progress.stopped_with(refused(Verb.TAG, step.instance, error))
         except ProviderError as error:
-            progress = progress.with_outcomes(refused(Verb.TAG, step.instance, error))
+            progress = progress.with_failure(refused(Verb.TAG, step.instance, error))
         else:
             progress = progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why))
     return progress

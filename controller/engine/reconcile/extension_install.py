@@ -62,7 +62,9 @@ async def _send(
     except ProviderError as error:
         return progress.stopped_with(*(refused(Verb.OPERATE, s.instance, error) for s in wanted))
     outcomes = await asyncio.gather(*(_install(work, step, members) for step in wanted))
-    progress = progress.with_outcomes(*outcomes)
+    for outcome in outcomes:
+        add = progress.with_failure if outcome.error else progress.with_outcomes
+        progress = add(outcome)
     _remember_refusals(wanted, outcomes, refusals)
     if any(isinstance(outcome.error, Throttled) for outcome in outcomes):
         return progress.stopped_with()

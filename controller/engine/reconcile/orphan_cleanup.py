@@ -37,7 +37,7 @@ async def clean_up_orphans(work: ExecutionContext, progress: Progress) -> Progre
         except PASS_ENDING_ERRORS as error:
             progress = progress.stopped_with(refused(Verb.SWEEP, step.name, error))
         except ProviderError as error:
-            progress = progress.with_outcomes(refused(Verb.SWEEP, step.name, error))
+            progress = progress.with_failure(refused(Verb.SWEEP, step.name, error))
         else:
             progress = progress.with_outcomes(outcome)
     return progress

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from providers.errors import LeaseLost, NotRecorded, Throttled
+from providers.errors import PRECONDITION_FAILED, Conflict, LeaseLost, NotRecorded, Throttled
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory, Observed
@@ -18,6 +18,13 @@ if TYPE_CHECKING:
 
 PASS_ENDING_ERRORS = (Throttled, LeaseLost, NotRecorded)
 """After one of these errors a pass sends nothing more, because the next request would fail as well."""
+
+MAX_UNANSWERED = 3
+"""After this many single changes in a row without an answer a pass sends no more, because each waits for its timeout."""
+
+_UNANSWERED = frozenset({"NoAnswer", "ConnectionFailed", "TooSlowForTheLease", "Timeout"})
+_EXPECTED_CONFLICTS = frozenset({PRECONDITION_FAILED, "LookTooOld", "NicReservedForAnotherVm"})
+"""Conflicts that a later pass resolves. Others come from operations that may last for hours."""
 
 
 class Verb(StrEnum):
@@ -49,6 +56,18 @@ class Outcome:
     accepted: bool
     sentence: str
     error: ProviderError | None = None
+
+    @property
+    def is_reported(self) -> bool:
+        """Whether it has an error that belongs into the log and the events."""
+        is_expected = isinstance(self.error, Conflict) and self.error.code in _EXPECTED_CONFLICTS
+        return self.error is not None and not is_expected
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether its error counts against the pass. Extensions and orphaned resources often have to wait for their VM."""
+        waits = isinstance(self.error, Conflict) and self.verb in {Verb.OPERATE, Verb.SWEEP}
+        return self.is_reported and not waits
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +102,13 @@ class Progress:
     def with_outcomes(self, *outcomes: Outcome) -> Progress:
         """Return the state with more outcomes."""
         return replace(self, outcomes=self.outcomes + outcomes)
+
+    def with_failure(self, outcome: Outcome) -> Progress:
+        """Return the state after a single change has failed. It is stopped if the platform no longer answers."""
+        last = (*self.outcomes, outcome)[-MAX_UNANSWERED:]
+        silent = sum(one.error is not None and one.error.code in _UNANSWERED for one in last)
+        is_over = silent == MAX_UNANSWERED
+        return self.stopped_with(outcome) if is_over else self.with_outcomes(outcome)
 
     def stopped_with(self, *outcomes: Outcome) -> Progress:
         """Return the state with more outcomes, after which nothing is sent."""

@@ -10,7 +10,6 @@ from controller.core.model.observed import Memory
 from controller.engine.reconcile.outcome import Verb
 from providers.errors import (
     ClockSkew,
-    Conflict,
     Forbidden,
     LeaseHeld,
     LeaseLost,
@@ -136,7 +135,11 @@ class PassReport:
     @property
     def verdict(self) -> Verdict:
         """The worst result in this pass, or else whether changes remain."""
-        found = {_verdict_of(error) for error in self._errors()}
+        found = {
+            _verdict_of(one.error) if one.has_failed else Verdict.CHANGES
+            for one in self.outcomes
+            if one.error is not None
+        }
         if self.error is not None:
             found.add(failure_verdict(self.error))
         if self.incident or self.violations:
@@ -159,7 +162,7 @@ class PassReport:
         lines += [
             f"{outcome.instance or 'the scale set'}: {outcome.sentence}"
             for outcome in self.outcomes
-            if outcome.error is not None and not isinstance(outcome.error, Conflict)
+            if outcome.is_reported
         ]
         return tuple(lines)
 
@@ -168,10 +171,8 @@ class PassReport:
 
 
 def _verdict_of(error: ProviderError) -> Verdict:
-    """Return the verdict for a failed action. A conflict is not a failure, because the next pass plans again."""
+    """Return the verdict for a failed action."""
     match error:
-        case Conflict():
-            return Verdict.CHANGES
         case OfferingError() | QuotaExceeded() | Locked():
             return Verdict.BLOCKED
         case Throttled() | LeaseHeld() | LeaseLost():

@@ -130,7 +130,7 @@ def test_refusal_is_a_warning() -> None:
     report = replace(report, outcomes=(locked,))
     assert short(events_of(report)) == ["Warning Locked web-000001"]
     assert conditions_of(report).condition("Locked").status is ConditionStatus.TRUE
-    conflict = replace(report.outcomes[-1], error=errors.Conflict("Exists", "there"))
+    conflict = replace(report.outcomes[-1], error=errors.Conflict("PreconditionFailed", "there"))
     assert short(events_of(replace(report, outcomes=(conflict,)))) == []
 
 

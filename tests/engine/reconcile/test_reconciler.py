@@ -84,7 +84,8 @@ VERDICTS = [
     (failed_observation(NotFound("a", "b")), Verdict.FAILED),
     (failed_observation(Rejected("a", "b")), Verdict.FAILED),
     (failed_observation(Locked("a", "b")), Verdict.FAILED),
-    (with_errors(Conflict("a", "b")), Verdict.CHANGES),
+    (with_errors(Conflict("PreconditionFailed", "b")), Verdict.CHANGES),
+    (with_errors(Conflict("a", "b")), Verdict.FAILED),
     (with_errors(NoCapacity("a", "b")), Verdict.BLOCKED),
     (with_errors(NotOffered("a", "b")), Verdict.BLOCKED),
     (with_errors(QuotaExceeded("a", "b", quota="q")), Verdict.BLOCKED),
@@ -129,7 +130,7 @@ def test_converged_fleet_has_nothing_left(
 def test_errors_are_reported_as_sentences() -> None:
     """Refusals, broken rules and a failed observation are reported; a conflict is not an error."""
     report = replace(
-        with_errors(Rejected("Bad", "no such size"), Conflict("Precondition", "it exists")),
+        with_errors(Rejected("Bad", "no such size"), Conflict("PreconditionFailed", "it exists")),
         violations=("two at once",),
     )
     assert report.error_messages == (

@@ -18,8 +18,8 @@ from tests.harness.fakes.fake_arm import (
     an_error,
     azure_setup,
 )
-from tests.providers.azure.arm_documents import LOCKS_PATH, a_vm, arm_with
-from tests.providers.region_setup import REF, run
+from tests.providers.azure.arm_documents import LOCKS_PATH, a_vm, an_instance_view, arm_with
+from tests.providers.region_setup import REF, a_request, run
 
 FAILURE = Reply(503)
 
@@ -110,3 +110,15 @@ def test_an_outage_repeats_no_reads() -> None:
     with pytest.raises(Transient):
         run(setup.provider.observe(REF, names))
     assert sum("/virtualMachines/" in sent.path for sent in setup.transport.sent) == 20
+
+
+@pytest.mark.parametrize("failure", [FAILURE, an_error(403, "AuthorizationFailed")])
+def test_unreadable_operation_is_read_later(failure: Reply) -> None:
+    """If the operation of a failed VM cannot be read, the fleet is observed without the reason, and later with it."""
+    view = an_instance_view("ProvisioningState/failed")
+    arm = arm_with(a_vm(provisioningState="Failed", instanceView=view))
+    replies = iter([failure, Reply(200, {"error": {"code": "AllocationFailed"}})])
+    setup = azure_setup(lambda sent: next(replies) if "/operations/" in sent.path else arm(sent))
+    run(setup.provider.create(REF, a_request()))
+    found = [run(setup.provider.observe(REF)).instances[0].failure for _ in range(2)]
+    assert [one.code for one in found if one] == ["ProvisioningFailed", "AllocationFailed"]
