@@ -11,6 +11,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY, marked_since
+from controller.core.context.planning_context import build_context
+from controller.core.members.extensions import template_extensions
 from controller.core.model import tags
 from controller.core.model.observed import Serials
 from controller.core.model.pools import assign_pools
@@ -21,15 +23,18 @@ from controller.core.model.steps import (
     Delete,
     DeleteSet,
     EnsureSet,
+    Install,
     MarkSet,
     Prevented,
     Sweep,
     Tag,
 )
 from controller.core.plan import plan as make_plan
+from controller.core.replace import repair
+from controller.core.replace.remaining import plan_remaining
+from controller.core.report.status import CAPACITY
 from controller.core.scale.catalog_changes import catalog_after
 from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet
-from providers.documents import mappings_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -40,8 +45,11 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
     from providers.base import Catalog, OrphanedResource
 
-MAX_PASSES = 50
-"""More passes are not forecast."""
+EXACT_WORK = 3_000
+"""Passes times VMs after which the remaining replacements are forecast at once: each takes several passes."""
+
+_SPARE_PASSES, _PASSES_PER_VM = 50, 5
+"""No change needs more passes, even one VM at a time. They only keep a planner that never settles from running forever."""
 
 _PASS = timedelta(minutes=1)
 _ENDING = frozenset({Prevented.TOMBSTONE_HOLD, Prevented.HELD, Prevented.SUSPENDED})
@@ -57,60 +65,90 @@ def with_later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Pla
 def _later(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
     # What this process remembers of requests on their way is settled in later passes.
     memory = replace(memory, deleting_since=(), unanswered_deletes=(), half_open=())
-    has_waited = False
-    for _ in range(MAX_PASSES):
-        has_marks = plan.leaving is not None or bool(plan.rolling)
-        if not (plan.steps or plan.blocked or observed.orphans or has_marks):
-            return
-        after = _carried_out(fleet, observed, plan)
-        if not plan.steps and not has_marks:
-            end = min(_ends(plan, observed), default=None)
-            if end is None:
-                return
-            after, has_waited = replace(after, observed_at=end), True
-        following = make_plan(fleet, after, memory, after.observed_at)
-        if following.steps and following.steps == plan.steps:
-            return
-        observed, plan = after, following
+    memory = repair.remember(memory, observed, observed.observed_at)
+    lacks_capacity = False
+    for following in _plans(fleet, observed, memory, plan):
+        lacks_capacity |= not plan.steps and any(one.reason in CAPACITY for one in plan.blocked)
+        plan = following
         for step in plan.steps:
             is_deletion = isinstance(step, Delete | DeleteSet) or _deletes_orphan(step)
             # Whether capacity returns is unknown, but a VM is not replaced without a new one.
             is_creation = isinstance(step, Create) and (
-                not has_waited or step.reason in REPLACEMENTS
+                not lacks_capacity or step.reason in REPLACEMENTS
             )
             if is_deletion or is_creation:
                 yield step
+
+
+def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Plan]:
+    """Yield the plan of each later pass. Times in which nothing happens are skipped."""
+    size = max(len(observed.members), plan.desired)
+    for number in range(_SPARE_PASSES + _PASSES_PER_VM * size):
+        when = _next_pass_at(fleet, observed, plan)
+        if when is None and not _has_replacements(plan):
+            return
+        observed = _carried_out(fleet, observed, plan, when or observed.observed_at)
+        following = make_plan(fleet, observed, memory, observed.observed_at)
+        is_repeated = bool(plan.steps) and following.steps == plan.steps
+        is_stopped = is_repeated or (when is None and not _is_moving(observed, following))
+        remaining = None
+        if _has_replacements(following) and (is_stopped or number * size > EXACT_WORK):
+            context = build_context(fleet, observed, memory, observed.observed_at)
+            remaining = plan_remaining(context, following)
+        if is_stopped and remaining is None:
+            return
+        plan = remaining or following
+        yield plan
+
+
+def _has_replacements(plan: Plan) -> bool:
+    return bool(plan.rolling or plan.replacing or plan.to_replace or plan.to_repair)
+
+
+def _is_moving(observed: Observed, plan: Plan) -> bool:
+    """Whether the next pass observes something else than this one."""
+    in_progress = plan.creating or plan.deleting or plan.installing or plan.reservation.open
+    writes_tags = observed.scale_set and (plan.leaving is not None or plan.rollout is not None)
+    return bool(plan.steps or in_progress or writes_tags)
+
+
+def _next_pass_at(fleet: Fleet, observed: Observed, plan: Plan) -> datetime | None:
+    """Return when the next pass can have another plan; None if that is unknown."""
+    if _is_moving(observed, plan):
+        return observed.observed_at + _PASS
+    return min(_ends(fleet, plan, observed), default=None)
 
 
 def _deletes_orphan(step: Step) -> bool:
     return isinstance(step, Sweep) and not step.marks
 
 
-def _ends(plan: Plan, observed: Observed) -> Iterator[datetime]:
-    """Return the later times at which a deletion becomes possible."""
+def _ends(fleet: Fleet, plan: Plan, observed: Observed) -> Iterator[datetime]:
+    """Return the later times at which a change becomes possible."""
     now = observed.observed_at
     ends = [one.until for one in plan.blocked if one.until and one.reason in _ENDING]
+    ends += [*plan.continues_at, *(one.until for one in fleet.suspensions)]
     marks = [marked_since(one, now) for one in observed.orphans or ()]
     ends += [since + DELETION_DELAY for since in marks if since is not None]
     return (end for end in ends if end > now)
 
 
-def _carried_out(fleet: Fleet, observed: Observed, plan: Plan) -> Observed:
+def _carried_out(fleet: Fleet, observed: Observed, plan: Plan, when: datetime) -> Observed:
     """Return the observation after all steps of a plan have succeeded."""
     gone = {*plan.victims, *plan.deleting}
     scale_set = _scale_set(fleet, observed, plan)
     changed = {step.instance: step for step in plan.steps if isinstance(step, Tag)}
     pools = {pool.name: pool for pool in fleet.pools}
     members = [
-        _settled(fleet, one, changed.get(one.name))
-        for one in observed.members
+        _tagged(fleet, one, changed.get(one.name))
+        for one in _started(fleet, observed, plan)
         if one.name not in gone
     ]
     created = [_created(fleet, pools[step.pool], step, observed) for step in plan.creates]
     following = plan.reservation.reserve_to
     return replace(
         observed,
-        observed_at=observed.observed_at + _PASS,
+        observed_at=when,
         exists=scale_set is not None,
         scale_set=scale_set,
         members=(*members, *created),
@@ -164,16 +202,33 @@ def _scale_set(fleet: Fleet, observed: Observed, plan: Plan) -> ScaleSet | None:
     return replace(found, tags={**found.tags, **changed}) if found and changed else found
 
 
-def _settled(fleet: Fleet, member: Member, change: Tag | None) -> Member:
-    """Return a member after its changes: created, adopted, and with the extensions that it lacked."""
-    found = member.instance
-    if found.provisioning_state is ProvisioningState.CREATING:
-        found = replace(
-            found,
+def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
+    """Yield all members, after their creation and the installation of their extensions have succeeded."""
+    installed = (step.instance for step in plan.steps if isinstance(step, Install))
+    starting = {*plan.creating, *plan.installing, *installed}
+    pools = assign_pools(fleet, observed.owned, observed.observed_at) if starting else {}
+    for member in observed.members:
+        if member.name not in starting:
+            yield member
+            continue
+        instance = replace(
+            member.instance,
             provisioning_state=ProvisioningState.SUCCEEDED,
             power_state=PowerState.RUNNING,
+            extensions=_extensions(pools[member.name]) if member.name in pools else (),
         )
-        member = replace(member, instance=found)
+        yield replace(member, instance=instance)
+
+
+def _extensions(pool: Pool) -> tuple[Extension, ...]:
+    return tuple(
+        Extension(name, ProvisioningState.SUCCEEDED) for name, _ in template_extensions(pool)
+    )
+
+
+def _tagged(fleet: Fleet, member: Member, change: Tag | None) -> Member:
+    """Return a member after the change of its tags, for example adopted."""
+    found = member.instance
     if change is None:
         return member
     new_tags = {
@@ -183,8 +238,6 @@ def _settled(fleet: Fleet, member: Member, change: Tag | None) -> Member:
 
 
 def _created(fleet: Fleet, pool: Pool, step: Create, observed: Observed) -> Member:
-    document = pool.template.document
-    extensions = (str(row.get("name")) for row in mappings_in(document, "extensions"))
     instance = Instance(
         name=step.instance,
         zone=step.zone,
@@ -195,7 +248,7 @@ def _created(fleet: Fleet, pool: Pool, step: Create, observed: Observed) -> Memb
         power_state=PowerState.RUNNING,
         created_at=observed.observed_at,
         tags=tags.member_tags(fleet, pool, step),
-        extensions=tuple(Extension(name, ProvisioningState.SUCCEEDED) for name in extensions),
+        extensions=_extensions(pool),
     )
     return read_member(fleet.ref, instance, set_up=True)
 

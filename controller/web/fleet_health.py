@@ -11,11 +11,11 @@ from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.report.phrases import until_approved
 from controller.core.report.rollout_notes import describe_all
 from controller.core.report.spec_match import will_change
-from controller.core.report.status import ROLLOUT_STUCK, ConditionStatus
+from controller.core.report.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import Verdict
 from controller.formats.views.phrases import counted
-from controller.formats.views.plan_rows import blocked_sentences
+from controller.formats.views.plan_rows import blocked_sentences, has_later_changes
 from controller.formats.views.remedies import PREVENTED
 
 if TYPE_CHECKING:
@@ -158,9 +158,10 @@ def _progress(state: FleetState, plan: Plan) -> FleetHealth:
     if ready is not None and ready.status is ConditionStatus.TRUE:
         return FleetHealth(HealthLevel.HEALTHY, "Ready")
     changes, rollout = _changes(state, plan), describe_all(plan)
-    if (changes or rollout) and state.report is not None and state.report.dry_run:
+    replacements = "VMs are to be replaced" if has_later_changes(plan) else ""
+    if (changes or rollout or replacements) and state.report is not None and state.report.dry_run:
         next_step = "no changes are made, because the daemon runs with --dry-run"
-        message = changes or rollout
+        message = changes or rollout or replacements
         return FleetHealth(HealthLevel.WARNING, "Not reconciled", message, next_step=next_step)
     if rollout and will_change(plan):
         return FleetHealth(HealthLevel.PROGRESSING, "Rolling out", rollout, next_step=changes)
@@ -204,6 +205,8 @@ def _remedy(reason: str) -> str:
     """Return the remedy for the reason of a condition; empty if none is known."""
     if reason == ROLLOUT_STUCK:
         return "repair the VM, or undo the edit of the spec"
+    if reason == REPLACEMENT_STUCK:
+        return "repair the new VM, or withdraw the request with `evenkeel replace --cancel`"
     return PREVENTED[Prevented(reason)] if reason in set(Prevented) else ""
 
 

@@ -5,15 +5,20 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 
+import pytest
+
 from controller.core.later_steps import with_later_steps
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Sweep
 from controller.core.plan import plan
+from controller.core.replace.rollout import State
 from controller.formats.views.plan_rows import totals_of
-from controller.spec.values import Fleet
+from controller.spec.values import Fleet, Process, Share, Suspension, UpdateStep
 from tests.core.cleanup.ending_fleets import DELETED, observed_fleet
 from tests.core.cleanup.orphan_observations import an_orphan, cleaning_fleet, observed_with
-from tests.harness.builders import NOW, a_catalog, a_fleet, a_member, members_in, observed
+from tests.core.replace.test_repair import ONE_SICK, fleet_of
+from tests.core.replace.test_rollout import SIX, edited_pool, progress, rolling, with_tags
+from tests.harness.builders import NOW, a_catalog, a_fleet, a_lock, a_member, members_in, observed
 
 
 def forecast(fleet: Fleet, seen: Observed) -> Plan:
@@ -81,3 +86,64 @@ def test_suspended_deletions_are_not_forecast() -> None:
     """A deletion that a suspended fleet does not make has no known time, so it is no later step."""
     seen = observed(members_in({"1": 2, "2": 2, "3": 2}))
     assert forecast(replace(a_fleet(3), suspended=True), seen).later == ()
+
+
+def suspended(fleet: Fleet, process: Process) -> Fleet:
+    """Return the fleet with a process that is suspended for a day."""
+    return replace(
+        fleet, suspensions=(Suspension(process, "ana", "audit", NOW + timedelta(days=1)),)
+    )
+
+
+EDITED = with_tags(observed(SIX), progress())
+LONG_STEP = (UpdateStep(Share(1), 1440),)
+CHANGES = {
+    "long step": (rolling(steps=LONG_STEP), EDITED, 6, 6),
+    "deletions first": (
+        rolling(steps=LONG_STEP, max_surge=Share(0), max_unavailable=Share(2)),
+        EDITED,
+        6,
+        6,
+    ),
+    "suspended rollout": (suspended(rolling(), Process.DRIFT), EDITED, 6, 6),
+    "paused": (rolling(), with_tags(EDITED, progress(State.PAUSED)), 6, 6),
+    "paused with a lock": (
+        rolling(),
+        with_tags(observed(SIX, locks=[a_lock("web-000001")]), progress(State.PAUSED)),
+        5,
+        5,
+    ),
+    "no quota": (
+        rolling(max_unavailable=Share(0)),
+        replace(EDITED, catalog=a_catalog({"cores": (12, 12)})),
+        6,
+        6,
+    ),
+    "suspended creations": (suspended(a_fleet(8), Process.CREATE), observed(SIX), 2, 0),
+    "repair": (fleet_of(9), observed(ONE_SICK), 1, 1),
+    "suspended repair": (suspended(fleet_of(9), Process.REPAIR), observed(ONE_SICK), 1, 1),
+}
+
+
+@pytest.mark.parametrize("name", CHANGES)
+def test_summary_counts_changes_that_wait(name: str) -> None:
+    """The summary counts each VM that is created or deleted, however long that takes."""
+    fleet, seen, created, deleted = CHANGES[name]
+    totals = totals_of([forecast(fleet, seen)])
+    assert (totals.create, totals.delete) == (created, deleted)
+
+
+@pytest.mark.slow
+def test_long_rollout_is_counted_completely() -> None:
+    """A rollout of hundreds of passes names each old and each new VM exactly once."""
+    seen = with_tags(observed(members_in({"1": 30, "2": 30, "3": 30})), progress())
+    made = forecast(rolling(edited_pool(90), max_surge=Share(1)), seen)
+    expected = (f"{'-' if serial <= 90 else '+'}web-{serial:06d}" for serial in range(1, 181))
+    assert sorted(later(made)) == sorted(expected)
+
+
+def test_empty_scale_set_is_a_change() -> None:
+    """The summary of a new fleet without VMs names its scale set."""
+    totals = totals_of([forecast(a_fleet(0), replace(observed([]), exists=False, scale_set=None))])
+    assert not totals.nothing
+    assert totals.line.endswith("1 empty scale set to create.")

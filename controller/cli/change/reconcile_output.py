@@ -10,6 +10,7 @@ from controller.cli.inspect.observe_fleets import fleet_views_of
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import approval_lines, fleet_head, plan_text
 from controller.cli.output.zone_picture import current_rows, draw
+from controller.core.model.steps import Create, Delete
 from controller.core.report.spec_match import APPROVAL_NEEDED
 from controller.engine.reconcile.converge import EndReason
 from controller.engine.reconcile.outcome import Verb
@@ -135,6 +136,10 @@ def done_text(result: Result, screen: Screen) -> str:
     outcomes = [one for report in result.reports for one in report.outcomes]
     if any(one.accepted and one.verb in _DONE for one in outcomes):
         lines.append("To wait until all changes are complete, add --until-converged.")
+    elif any(isinstance(step, Create | Delete) for plan in result.plans for step in plan.later):
+        lines.append(
+            "No VM was changed yet. For the later passes, reconcile with --until-converged."
+        )
     return "\n" + "\n".join(lines) + "\n" if lines else ""
 
 
@@ -187,7 +192,7 @@ def _needing_action(reports: Sequence[PassReport]) -> str:
     if stuck and stuck == names:
         verb = "is" if len(stuck) == 1 else "are"
         return (
-            f"the rollout of {', '.join(stuck)} {verb} stuck, because a new VM does not serve; "
+            f"the rollout of {', '.join(stuck)} {verb} stuck, because a VM does not serve; "
             "repair the VM, or undo the edit of the spec"
         )
     if len(names) == 1:

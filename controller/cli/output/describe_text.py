@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.cli.options.suggested_command import suggested_command
@@ -12,6 +13,7 @@ from controller.cli.terminal.screen import Paint
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.report.events import EventReason
 from controller.core.report.observed_events import failure_text, observed_events
+from controller.core.report.rollout_notes import describe_all
 from controller.formats.views.age import age
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import instances_of
@@ -19,6 +21,7 @@ from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
+    has_later_changes,
     notes_of,
     rows_of,
     spread_sentence,
@@ -87,7 +90,7 @@ def sections_of(
     return (
         ("Spec", _spec(fleet_view.observed_fleet.fleet, screen)),
         ("Status", _status(fleet_view, screen, frozen=bool(frozen))),
-        ("Conditions", condition_lines(fleet_view.conditions, screen, printed)),
+        ("Conditions", condition_lines(_conditions(fleet_view), screen, printed)),
         (
             "SLA",
             [screen.wrap(fleet_view.status.sla.words + fleet_view.last_seen, "    ", first="  ")],
@@ -170,6 +173,17 @@ def _spot_words(pool: Pool) -> str:
     )
 
 
+def _conditions(fleet_view: FleetView) -> Sequence[Condition]:
+    """Return the conditions without the progress of rollouts, which is a note of the plan."""
+    rollout = describe_all(fleet_view.plan)
+    if not rollout:
+        return fleet_view.conditions
+    return [
+        replace(one, message=one.message.replace(rollout, "rollout: see Plan"))
+        for one in fleet_view.conditions
+    ]
+
+
 def _status(fleet_view: FleetView, screen: Screen, *, frozen: bool) -> list[str]:
     status = fleet_view.status
     suspended = " (suspended)" if fleet_view.observed_fleet.fleet.suspended else ""
@@ -205,7 +219,8 @@ def _plan(fleet_view: FleetView, screen: Screen, printed: Mapping[str, str]) -> 
         for note in notes_of(fleet_view.plan)
         if note not in printed
     ]
-    return (lines or ["  no changes"]) + notes
+    when = " in this pass" if has_later_changes(fleet_view.plan) else ""
+    return (lines or [f"  no changes{when}"]) + notes
 
 
 def _instances(fleet_view: FleetView, screen: Screen, all_instances: str) -> list[str]:

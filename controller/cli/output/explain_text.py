@@ -17,7 +17,9 @@ from controller.formats.views.phrases import place_of
 from controller.formats.views.plan_rows import (
     MEANINGS,
     PlanView,
+    awaits_fleet_deletion,
     blocked_sentences,
+    has_later_changes,
     notes_of,
     rows_of,
 )
@@ -40,9 +42,9 @@ def explain_fleet_text(fleet_view: FleetView, screen: Screen, *, next_pass: str 
     lines = [f"{plan.fleet}: {plan.desired} desired, {plan.observed} current."]
     rows = rows_of(PlanView(plan, fleet_view.observed_fleet))
     if not rows:
-        # Replacements are planned one pass at a time.
-        is_replacing = plan.rolling or plan.to_replace or plan.leaving is not None
-        lines.append("No changes in this pass." if is_replacing else "No changes planned.")
+        lines.append(
+            "No changes in this pass." if has_later_changes(plan) else "No changes planned."
+        )
     for row in rows:
         lines += ["", *_row_lines(row, screen)]
     blocked = blocked_sentences(plan)
@@ -152,6 +154,8 @@ def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row:
     replacement = replacement_words(fleet_view.plan, facts)
     if replacement:
         return replacement
+    if facts and facts.owned and not facts.obstacle and awaits_fleet_deletion(fleet_view.plan):
+        return "it is deleted with the fleet, after the hold time"
     blocked = any((one.instance or "").lower() == name.lower() for one in fleet_view.plan.blocked)
     return "none, because its deletion is blocked" if blocked else "none"
 

@@ -160,6 +160,7 @@ def _summary(plan: Plan) -> str:
         (len(plan.blocked), "blocked"),
     ]
     words = ", ".join(f"{count} {what}" for count, what in counts if count)
+    words = words or ("scale set to create" if totals.new_sets else "")
     words = words or ("no longer managed" if plan.released else "no changes")
     return f"<b>{_plain(plan.fleet)}</b>: {plan.desired} desired, {plan.observed} current: {words}"
 

@@ -197,8 +197,8 @@ Step: TypeAlias = EnsureSet | Create | Delete | Tag | MarkSet | DeleteSet | Inst
 class Blocked:
     """A wanted change that is blocked.
 
-    ``until`` is when it may be tried again; None if that is unknown. ``optional``: the fleet matches its spec without
-    it, because the VM does not run and is replaced.
+    ``until`` is when it may be tried again; None if that is unknown. ``optional``: no other change waits for it,
+    because the VM does not run and is replaced, or a rollout skips it.
     """
 
     reason: Prevented
@@ -297,10 +297,10 @@ class Reservation:
 class PoolRollout:
     """How far the rollout of one pool is.
 
-    ``updated`` counts its VMs that are up to date, ``outdated`` the others. ``waits`` says why no other VM is replaced right now;
-    empty if one is. ``until`` is when it continues by itself, if its new VMs keep serving. ``idle``: nobody asked to replace its
-    outdated VMs. ``held``: it waits because somebody wants it to. ``stuck``: a new VM has not served for long, and a person must
-    find out why.
+    ``updated`` counts its VMs that are up to date, ``outdated`` those to replace; adopted VMs are neither.
+    ``waits`` says why no other VM is replaced right now; empty if one is. ``until`` is when it continues, if its new VMs keep
+    serving. ``idle``: its outdated VMs are only reported. ``held``: it is paused or suspended, or its last VMs are protected.
+    ``stuck``: a new VM has not served for long, or too many VMs are unhealthy, and a person must find out why.
     """
 
     pool: str
@@ -351,6 +351,8 @@ class Plan:
         replacing: VMs that are being replaced, and are deleted when enough others serve.
         waiting: Those of them that still serve because too few others do.
         to_replace: VMs that are replaced later, because only a few are at a time.
+        to_repair: Unhealthy VMs that repair replaces unless they recover, each with the earliest time.
+        broken_successors: VMs that have not served for long, so that those which they should replace are kept.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
         rollouts: How far the rollout of each pool is; empty if the spec wants no rollouts.
@@ -386,6 +388,8 @@ class Plan:
     replacing: tuple[str, ...] = ()
     waiting: tuple[Blocked, ...] = ()
     to_replace: tuple[str, ...] = ()
+    to_repair: tuple[tuple[str, datetime], ...] = ()
+    broken_successors: tuple[str, ...] = ()
     rollout: str | None = None
     rolling: tuple[str, ...] = ()
     rollouts: tuple[PoolRollout, ...] = ()
@@ -415,6 +419,12 @@ class Plan:
     def obstacles(self) -> tuple[Blocked, ...]:
         """The blocked changes without which the fleet does not match its spec."""
         return tuple(one for one in self.blocked if not one.optional)
+
+    @property
+    def continues_at(self) -> tuple[datetime, ...]:
+        """The times that rollouts and repairs wait for."""
+        rollouts = (one.until for one in self.rollouts if one.until)
+        return (*rollouts, *(due for _, due in self.to_repair))
 
     @property
     def awaits_approval(self) -> bool:

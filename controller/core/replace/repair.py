@@ -38,22 +38,30 @@ def remember(memory: Memory, observed: Observed, now: datetime) -> Memory:
 
 def find_unhealthy(context: PlanningContext) -> tuple[Member, ...]:
     """Return the VMs that repair replaces, as many as the limits of the fleet allow."""
-    fleet, since = context.fleet, dict(context.memory.unhealthy_since)
-    if fleet.repair is None or obstacle(context):
-        return ()
-    grace = timedelta(minutes=fleet.repair.grace_minutes)
-    suspect = _suspect_domains(context)
+    due = find_due_times(context)
     found = [
         one
         for one in context.by_phase.unhealthy
-        if one.name in since
-        and is_certainly_unhealthy(context, one)
-        and context.now - since[one.name] >= grace
-        and not one.adopted
-        and not _is_second_try(one, context.now)
-        and context.topology.domain_of(one) not in suspect
+        if one.name in due and due[one.name] <= context.now
     ]
-    return tuple(found[: limits.inferred_cap(fleet.limits, len(context.by_phase.staying))])
+    return tuple(found[: limits.inferred_cap(context.fleet.limits, len(context.by_phase.staying))])
+
+
+def find_due_times(context: PlanningContext) -> dict[str, datetime]:
+    """Return from when repair replaces each unhealthy VM, by name. VMs that it leaves alone have no entry."""
+    fleet, since = context.fleet, dict(context.memory.unhealthy_since)
+    if fleet.repair is None or obstacle(context):
+        return {}
+    grace = timedelta(minutes=fleet.repair.grace_minutes)
+    suspect = _suspect_domains(context)
+    return {
+        one.name: due
+        for one in context.by_phase.unhealthy
+        if is_certainly_unhealthy(context, one)
+        and not one.adopted
+        and context.topology.domain_of(one) not in suspect
+        and (due := _old_enough(one, since.get(one.name, context.now) + grace))
+    }
 
 
 def is_certainly_unhealthy(context: PlanningContext, member: Member) -> bool:
@@ -74,10 +82,12 @@ def obstacle(context: PlanningContext) -> str:
     return ""
 
 
-def _is_second_try(member: Member, now: datetime) -> bool:
+def _old_enough(member: Member, due: datetime) -> datetime | None:
+    """Postpone the repair of a VM that has replaced another one; None if its age is unknown."""
+    if REPLACES not in member.instance.tags:
+        return due
     created = member.instance.created_at
-    is_new = created is None or now - created < SECOND_TRY
-    return is_new and REPLACES in member.instance.tags
+    return max(due, created + SECOND_TRY) if created else None
 
 
 def _suspect_domains(context: PlanningContext) -> frozenset[str]:

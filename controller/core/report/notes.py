@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.capacity import spot_mix
@@ -11,7 +12,7 @@ from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify, is_be
 from controller.core.model.steps import Prevented
 from controller.core.model.topology import ZONE
 from controller.core.protection import suspension
-from controller.core.replace import marking, repair, rollout
+from controller.core.replace import marking, rollout
 from controller.core.report import rollout_notes, spec_name_notes
 from controller.core.report.phrases import counted, some
 from controller.core.report.spec_match import tag_differences
@@ -171,7 +172,12 @@ def _unmanaged(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 _UNKNOWN_POWER, _BEING_STOPPED = "failed without a power state", "being stopped"
+_STOPS_ROLLOUT = "stops the rollout"
 _NOT_REPAIRED: dict[str, tuple[str, str]] = {
+    _STOPS_ROLLOUT: (
+        "stops the rollout; repair it, or delete it to get a new one",
+        "stop the rollout; repair them, or delete them to get new ones",
+    ),
     Phase.FAILED: (
         "failed after it had run and may hold data; Evenkeel does not delete it",
         "failed after they had run and may hold data; Evenkeel does not delete them",
@@ -203,16 +209,28 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
 def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     if not fleet_deletion.desired(context.fleet):
         return
-    deleted = {member.name for member in draft.deleted}
+    leaving = {member.name for member in draft.deleted} | set(context.replacing)
+    leaving.update(rollout_notes.find_repairs(context, draft), marking.find_waiting(context))
+    rolled_out = _rolled_out(context)
+    is_meltdown = limits.is_meltdown(context.fleet, context.by_phase)
     by_state: dict[str, list[str]] = {}
-    repaired = {one.name for one in repair.find_unhealthy(context)}
     for member in context.by_phase.staying:
-        if member.name not in deleted | repaired and member.name not in context.replacing:
+        if member.name in leaving:
+            continue
+        if member.name not in rolled_out:
             by_state.setdefault(_state(member, context.now), []).append(member.name)
+        elif is_meltdown and member in context.by_phase.unhealthy:
+            by_state.setdefault(_STOPS_ROLLOUT, []).append(member.name)
     for state, (for_one, for_several) in _NOT_REPAIRED.items():
         names = by_state.get(state)
         if names:
             yield f"{some(names)} {for_one if len(names) == 1 else for_several}"
+
+
+def _rolled_out(context: PlanningContext) -> set[str]:
+    """The VMs that a rollout replaces, at the latest when the suspension of the fleet ends."""
+    resumed = replace(context, fleet=replace(context.fleet, suspended=False))
+    return {one.name for one in rollout.all_outdated(resumed)}
 
 
 def _state(member: Member, now: datetime) -> str:
@@ -280,7 +298,7 @@ def _spot_mix(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 def _drift(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    replaced = {one.name for one in rollout.all_outdated(context)}
+    replaced = _rolled_out(context)
     names = [one.instance for one in draft.drift if one.instance not in replaced]
     if names:
         if len(names) == 1:
@@ -290,7 +308,10 @@ def _drift(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 def _tags(context: PlanningContext) -> Iterator[str]:
-    for name, vms in tag_differences(context.fleet, context.observed).items():
+    for name, differing in tag_differences(context.fleet, context.observed).items():
+        vms = sorted(set(differing) - _rolled_out(context))
+        if not vms:
+            continue
         wanted = context.fleet.tags[name]
         verb = "has" if len(vms) == 1 else "have"
         yield f"{some(vms)} {verb} no tag {name}={wanted}; Evenkeel sets spec.tags only on new VMs, so set it yourself"

@@ -8,6 +8,7 @@ from controller.core.model.steps import EnsureSet, Install, MarkSet, Prevented, 
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from controller.core.model.steps import Plan
 
@@ -24,6 +25,12 @@ def some(names: Sequence[str]) -> str:
     if len(names) <= _SHOWN:
         return ", ".join(names)
     return f"{', '.join(names[:_SHOWN])} and {len(names) - _SHOWN} more"
+
+
+def time_of_day(moment: datetime, now: datetime) -> str:
+    """``14:05 UTC``, with the date if that is not today."""
+    day = "" if moment.date() == now.date() else f"{moment:%Y-%m-%d} "
+    return f"{day}{moment:%H:%M} UTC"
 
 
 def until_approved(plan: Plan) -> str:

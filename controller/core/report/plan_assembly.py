@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.capacity import spread
@@ -39,26 +40,36 @@ if TYPE_CHECKING:
 
 def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
     """Build the plan. The same draft always gives the same order of everything in it."""
+    draft = replace(draft, blocked=[*draft.blocked, *rollout_notes.find_skipped(context, draft)])
     creates = tuple(step for step in draft.steps if isinstance(step, Create))
     live = context.by_phase.live
     changed = {step.instance for step in draft.steps if isinstance(step, Tag | Install)}
     touched = changed | {member.name for member in draft.deleted}
     report = _spread_report(context, draft, creates)
-    blocked = tuple(draft.blocked)
-    approval = needed_approval(context, draft)
-    return Plan(
+    plan = Plan(
         fleet=context.fleet.title,
         desired=fleet_deletion.desired(context.fleet),
         observed=context.size,
         steps=tuple(draft.steps),
-        blocked=blocked,
-        approval=approval,
+        blocked=tuple(draft.blocked),
+        approval=needed_approval(context, draft),
         spread=report,
         notes=notes.compute_notes(context, draft, report),
         drift=draft.drift,
         reservation=naming.reserve(context, creates),
         unchanged=len(live) - len(touched),
         next_pass_seconds=seconds_to_next_observation(context, draft),
+        overshoot_frozen=creation_stop.is_overshot(context),
+        released=is_released(context.fleet) and bool(live),
+    )
+    plan = _with_changes_in_progress(plan, context, draft)
+    plan = _with_replacements(plan, context, draft)
+    return _with_scale_set_tags(plan, context, draft)
+
+
+def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
+    return replace(
+        plan,
         creating=tuple(member.name for member in context.by_phase.creating),
         deleting=tuple(member.name for member in context.by_phase.deleting),
         scale_set_deleting=fleet_deletion.is_set_deleting(context),
@@ -68,6 +79,26 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
         undecided=tuple(
             one.name for one in context.by_phase.staying if is_being_stopped(one.instance)
         ),
+    )
+
+
+def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
+    return replace(
+        plan,
+        replacing=tuple(context.replacing),
+        waiting=tuple(draft.waiting),
+        to_replace=marking.find_waiting(context),
+        to_repair=tuple(rollout_notes.find_repairs(context, draft).items()),
+        broken_successors=rollout_notes.find_broken_successors(context, draft),
+        rolling=tuple(one.name for one in rollout.all_outdated(context)),
+        rollouts=rollout_notes.find_rollouts(context, draft),
+    )
+
+
+def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
+    approval = plan.approval
+    return replace(
+        plan,
         set_up=set_up_record.new_tag_value(context, draft),
         approved=approvals.new_tag_value(
             approval,
@@ -81,15 +112,8 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
         scaled_in=large_removal.new_tag_value(
             context.observed, approval, context.now, deleted=_requested_deletions(draft)
         ),
-        overshoot_frozen=creation_stop.is_overshot(context),
-        replacing=tuple(context.replacing),
-        waiting=tuple(draft.waiting),
-        to_replace=marking.find_waiting(context),
         rollout=rollout.new_tag_value(context),
-        rolling=tuple(one.name for one in rollout.all_outdated(context)),
-        rollouts=rollout_notes.find_rollouts(context, draft),
         leaving=marking.new_tag_value(context),
-        released=is_released(context.fleet) and bool(live),
     )
 
 

@@ -1,15 +1,21 @@
-"""How far the rollouts of a fleet are, and what they wait for. Notes, conditions, commands and the status page use these words."""
+"""How far the rollouts and other replacements of a fleet are, and what they wait for.
+
+Notes, conditions, commands and the status page use these words.
+"""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer, Phase, classify
-from controller.core.model.steps import Create, PoolRollout
+from controller.core.model.steps import Blocked, Create, PoolRollout, Prevented
+from controller.core.model.tags import REPLACES
 from controller.core.protection import suspension
-from controller.core.replace import rollout
-from controller.core.report.phrases import counted
+from controller.core.replace import repair, rollout
+from controller.core.report.phrases import counted, time_of_day
+from controller.core.safety import limits
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
@@ -24,14 +30,53 @@ if TYPE_CHECKING:
 PROGRESS_DEADLINE = timedelta(minutes=10)
 """How long VMs may take to become ready when there is nothing to change, as in a Deployment of Kubernetes."""
 
+_PROTECTIONS = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED})
+
 
 def find_rollouts(context: PlanningContext, draft: PlanDraft) -> tuple[PoolRollout, ...]:
-    """Return the rollout of each pool."""
-    progress = rollout.advance(context)
+    """Return the rollout of each pool. A fleet that is deleted or released has none."""
+    progress = {} if context.fleet.absent else rollout.advance(context)
     return tuple(
         _rollout(context, pool, progress[pool.name], draft)
         for pool in context.fleet.pools
         if pool.name in progress
+    )
+
+
+def find_repairs(context: PlanningContext, draft: PlanDraft) -> dict[str, datetime]:
+    """Return the unhealthy VMs that later passes replace, each with the earliest time."""
+    if context.fleet.absent or context.fleet.suspended:
+        return {}
+    deleted = {one.name for one in draft.deleted}
+    return {
+        name: due
+        for name, due in repair.find_due_times(context).items()
+        if name not in deleted and context.blockers.may_delete(name)
+    }
+
+
+def find_skipped(context: PlanningContext, draft: PlanDraft) -> Iterator[Blocked]:
+    """Yield the VMs that a rollout or repair skips because of a lock, a hold or instance protection."""
+    if context.fleet.absent or context.fleet.suspended:
+        return
+    names = {*(one.name for one in rollout.all_outdated(context)), *repair.find_due_times(context)}
+    for name in sorted(names.difference(one.instance for one in draft.blocked)):
+        blocker = context.blockers.by_name.get(name)
+        if blocker and blocker.reason in _PROTECTIONS:
+            yield Blocked(blocker.reason, blocker.detail, name, blocker.until, optional=True)
+
+
+def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[str, ...]:
+    """Return new VMs that have not served for long, and that keep the VMs which they should replace."""
+    if not draft.waiting or _is_moving(context, draft):
+        return ()
+    kept, repaired = {one.instance for one in draft.waiting}, find_repairs(context, draft)
+    return tuple(
+        one.name
+        for one in context.by_phase.staying
+        if one.instance.tags.get(REPLACES) in kept
+        and one.name not in repaired
+        and any(is_late for _, is_late in _not_serving(context, [one]))
     )
 
 
@@ -44,7 +89,7 @@ def describe(one: PoolRollout) -> str:
     words = f"rollout{where}: {one.updated} of {one.desired} VMs {verb} up to date"
     if one.state != rollout.State.DONE.word:
         words += f", step {one.step} of {one.steps}"
-    return f"{words}; it waits: {one.waits}" if one.waits else words
+    return f"{words}; {one.waits}" if one.waits else words
 
 
 def describe_all(plan: Plan) -> str:
@@ -53,14 +98,18 @@ def describe_all(plan: Plan) -> str:
 
 
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    """Describe the rollouts that are not complete."""
+    """Describe the rollouts that are not complete, and the repairs that are to come."""
+    for name, due in find_repairs(context, draft).items():
+        if name not in context.replacing:
+            when = f" at {time_of_day(due, context.now)}" if due > context.now else ""
+            yield f"{name} is unhealthy; unless it recovers, it is replaced{when}"
     for one in find_rollouts(context, draft):
         if one.outdated and one.idle:
             where = f" of pool {one.pool}" if one.pool else ""
             verb = "is" if one.outdated == 1 else "are"
             yield (
                 f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, from before spec.update was added; "
-                f"to replace {'it' if one.outdated == 1 else 'them'}: evenkeel rollout restart {context.fleet.name}"
+                f"to replace {'it' if one.outdated == 1 else 'them'}: evenkeel rollout restart {context.fleet.title}"
             )
         elif words := describe(one):
             yield words
@@ -70,42 +119,75 @@ def _rollout(
     context: PlanningContext, pool: Pool, entry: rollout.Progress, draft: PlanDraft
 ) -> PoolRollout:
     outdated = rollout.outdated(context, pool, entry)
-    old = {one.name for one in outdated}
-    new = [
-        one
-        for one in context.members_of(pool, context.by_phase.staying)
-        if one.name not in old and classify(one.instance, context.now) is not Phase.CREATING
-    ]
     steps = len(context.fleet.update.steps) + 1
-    waits, until, is_held, is_stuck = "", None, False, False
-    is_idle = entry.state in {rollout.State.IDLE, rollout.State.PAUSED_IDLE}
-    if old and not is_idle:
-        suspended = suspension.active(context.fleet, Process.DRIFT, context.now)
-        until = suspended.until if suspended else _observed_until(context, entry)
-        waits = rollout.obstacle(context, pool, entry)
-        is_held = bool(suspended) or entry.state in {rollout.State.PAUSED, rollout.State.DONE}
-        updated = [one for one in new if rollout.is_updated(pool, one, entry.oldest)]
-        failing = tuple(_not_serving(context, updated))
-        is_moving = draft.steps or context.by_phase.creating or context.by_phase.deleting
-        will_move = not waits and until is not None and until > context.now
-        is_stuck = not (is_held or is_moving or will_move) and any(late for _, late in failing)
-        waits = waits or _protected(context, outdated)
-        waits = waits or next((why for why, _ in failing), "")
-        waits = waits or _waits_for(context, pool, draft, until)
-    return PoolRollout(
+    found = PoolRollout(
         pool=pool.name,
         state=entry.state.word,
         step=min(entry.step + 1, steps),
         steps=steps,
-        updated=len(new),
-        outdated=len(old),
+        updated=len(_updated(context, pool, entry)),
+        outdated=len(outdated),
         desired=pool.replicas,
-        waits=waits,
-        until=until,
-        idle=is_idle,
-        held=is_held,
-        stuck=is_stuck,
+        idle=entry.state in {rollout.State.IDLE, rollout.State.PAUSED_IDLE},
     )
+    if not outdated or found.idle:
+        return found
+    if hold := _hold(context, entry, outdated):
+        waits, until = hold
+        return replace(found, waits=waits, until=until, held=True)
+    return _running(found, context, pool, entry, draft)
+
+
+def _updated(context: PlanningContext, pool: Pool, entry: rollout.Progress) -> list[Member]:
+    """Return the VMs that have been created from the present template."""
+    return [
+        one
+        for one in context.members_of(pool, context.by_phase.staying)
+        if rollout.is_updated(pool, one, entry.oldest)
+        and classify(one.instance, context.now) is not Phase.CREATING
+    ]
+
+
+def _hold(
+    context: PlanningContext, entry: rollout.Progress, outdated: Sequence[Member]
+) -> tuple[str, datetime | None] | None:
+    """Return how a person has stopped a rollout, and until when; None if it is not stopped."""
+    if entry.state is rollout.State.PAUSED:
+        return "it is paused", None
+    if context.fleet.suspended:
+        return "the fleet is suspended", None
+    for process in (Process.DRIFT, Process.CREATE):
+        if suspended := suspension.active(context.fleet, process, context.now):
+            return suspension.describe(suspended), suspended.until
+    blockers = [context.blockers.by_name.get(one.name) for one in outdated]
+    if blockers[0] and all(blockers):
+        ends = (one.until for one in blockers if one and one.until)
+        return f"{outdated[0].name}: {blockers[0].detail}", min(ends, default=None)
+    return None
+
+
+def _running(
+    found: PoolRollout,
+    context: PlanningContext,
+    pool: Pool,
+    entry: rollout.Progress,
+    draft: PlanDraft,
+) -> PoolRollout:
+    """Add what a rollout waits for, and whether it waits in vain."""
+    obstacle = rollout.obstacle(context, pool, entry)
+    until = None if obstacle else _observed_until(context, entry)
+    failing = dict(_not_serving(context, _updated(context, pool, entry)))
+    # New VMs get time to start, even if they are the reason why too many are unhealthy.
+    is_broken = (
+        any(failing.values()) if failing else limits.is_meltdown(context.fleet, context.by_phase)
+    )
+    continues = _is_moving(context, draft) or (until is not None and until > context.now)
+    waits = obstacle or next(iter(failing), "") or _waits_for(context, pool, draft, until)
+    return replace(found, waits=waits, until=until, stuck=is_broken and not continues)
+
+
+def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
+    return bool(draft.steps or context.by_phase.creating or context.by_phase.deleting)
 
 
 def _not_serving(context: PlanningContext, new: Sequence[Member]) -> Iterator[tuple[str, bool]]:
@@ -118,13 +200,6 @@ def _not_serving(context: PlanningContext, new: Sequence[Member]) -> Iterator[tu
             yield f"{one.name} has the new template and does not serve", is_late
         elif context.serving[one.name] is Answer.UNKNOWN:
             yield f"{one.name} has the new template, and it is unknown whether it serves", is_late
-
-
-def _protected(context: PlanningContext, outdated: Sequence[Member]) -> str:
-    """Return why the rollout ends without its last VMs; empty if one of them can be deleted."""
-    blockers = [context.blockers.by_name.get(one.name) for one in outdated]
-    first = blockers[0]
-    return f"{outdated[0].name}: {first.detail}" if first and all(blockers) else ""
 
 
 def _observed_until(context: PlanningContext, entry: rollout.Progress) -> datetime | None:
@@ -152,7 +227,7 @@ def _waits_for(
     if starting:
         return f"{starting[0]} is being created"
     if until is not None:
-        return f"the new VMs must serve until {until:%H:%M} UTC"
+        return f"the new VMs must serve until {time_of_day(until, context.now)}"
     names = {one.name for one in members}
     for one in draft.blocked:
         if one.instance not in names and not one.optional:

@@ -174,7 +174,7 @@ def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> 
             # The fleet's numbers can be right while one pool has too many VMs and another too few.
             pools = [f"pool {one.name}: {by_pool[one.name]} of {one.replicas}" for one in short]
             words.append(some(pools))
-        words += filter(None, [rollout_notes.describe_all(plan)])
+        words += filter(None, ["" if fleet.suspended else rollout_notes.describe_all(plan)])
         yield Mismatch(NOT_AS_DESIRED, "; ".join(words), lasting)
     elif is_changing(plan):
         rollout = rollout_notes.describe_all(plan) or "changes are planned or in progress"
@@ -191,13 +191,16 @@ def is_changing(plan: Plan) -> bool:
 
 
 def will_change(plan: Plan) -> bool:
-    """Whether changes continue without a person. A rollout can be paused, or its new VMs do not serve."""
+    """Whether changes continue without a person. A rollout can be paused, or new VMs do not serve."""
     rollouts = [one for one in plan.rollouts if rollout_notes.describe(one)]
-    if not rollouts or not all(one.held or one.stuck for one in rollouts):
+    if not (rollouts or plan.broken_successors):
+        return True
+    if not all(one.held or one.stuck for one in rollouts):
         return True
     # A paused rollout completes the replacements that have begun. One that is stuck does not.
-    is_stuck = any(one.stuck for one in rollouts)
-    return is_changing(replace(plan, rolling=(), replacing=() if is_stuck else plan.replacing))
+    if plan.broken_successors or any(one.stuck for one in rollouts):
+        plan = replace(plan, replacing=(), to_replace=())
+    return is_changing(replace(plan, rolling=()))
 
 
 def _needs_only_persons(observed: Observed, running: Running, plan: Plan) -> bool:

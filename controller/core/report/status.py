@@ -16,7 +16,7 @@ from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.protection.suspension import SUSPENDED_FLEET, active
 from controller.core.replace.budget import budget_of
 from controller.core.report import rollout_notes
-from controller.core.report.phrases import counted, planned_changes
+from controller.core.report.phrases import counted, planned_changes, some
 from controller.core.report.sla import Sla, compute_sla
 from controller.core.report.spec_match import (
     APPROVAL_NEEDED,
@@ -41,9 +41,10 @@ if TYPE_CHECKING:
     from controller.core.report.spec_match import Mismatch, Running
     from controller.spec.values import Fleet
 
-_CAPACITY = frozenset(
+CAPACITY = frozenset(
     {Prevented.NO_CAPACITY, Prevented.NOT_OFFERED, Prevented.SPREAD, Prevented.PROBING}
 )
+"""Obstacles that end when Azure has capacity again."""
 _PASSING = frozenset({Prevented.AVAILABILITY, Prevented.OPEN_SERIAL, Prevented.MAX_DELETE})
 """Obstacles that end without a person, at an unknown time."""
 _LOCKS = frozenset(
@@ -65,7 +66,10 @@ OBSERVE_ONLY = "ObserveOnly"
 """Why a fleet is not stalled although nothing is changed: the spec suspends or releases it."""
 
 ROLLOUT_STUCK = "RolloutStuck"
-"""A VM with the new template has not served for long, so the rollout replaces no other."""
+"""A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
+
+REPLACEMENT_STUCK = "ReplacementStuck"
+"""A new VM has not served for long, so the VM that it should replace is kept."""
 
 
 class ConditionStatus(StrEnum):
@@ -140,6 +144,7 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
     mismatches = find_mismatches(fleet, observed, plan)
     fleet = as_it_exists(fleet, observed.scale_set)
     running = running_vms(fleet, observed)
+    stalled = _stalled(fleet, plan, mismatches)
     return Status(
         fleet=fleet.title,
         desired=plan.desired,
@@ -149,11 +154,11 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
         mismatches=mismatches,
         conditions=(
             _ready(fleet, plan, running, mismatches),
-            _reconciling(plan),
-            _stalled(fleet, plan, mismatches),
+            _reconciling(plan, is_stalled=stalled.status is ConditionStatus.TRUE),
+            stalled,
             _spread(plan),
             _blocked_by("QuotaBlocked", plan.blocked, {Prevented.QUOTA}, "quota blocks no change"),
-            _blocked_by("CapacityBlocked", plan.blocked, _CAPACITY, "capacity blocks no change"),
+            _blocked_by("CapacityBlocked", plan.blocked, CAPACITY, "capacity blocks no change"),
             _blocked_by("Locked", plan.blocked, _LOCKS, "no lock or hold blocks a change"),
             _frozen(fleet, plan),
         ),
@@ -167,9 +172,11 @@ def _missing(fleet: Fleet, running: Running, plan: Plan, now: datetime) -> int:
         return 0
     by_pool = running.by_pool
     # While VMs are replaced, the spec allows that some are missing.
-    is_replacing = plan.replacing or plan.to_replace or plan.rolling
+    replacing = {running.pools[name].name for name in plan.replacing if name in running.pools}
+    replacing |= {one.pool for one in plan.rollouts if one.outdated and not (one.idle or one.held)}
     allowed = {
-        pool.name: budget_of(fleet, pool).missing if is_replacing else 0 for pool in fleet.pools
+        pool.name: budget_of(fleet, pool).missing if pool.name in replacing else 0
+        for pool in fleet.pools
     }
     return sum(
         max(0, pool.replicas - allowed[pool.name] - by_pool[pool.name]) for pool in fleet.pools
@@ -190,7 +197,7 @@ def _ready(fleet: Fleet, plan: Plan, running: Running, mismatches: Sequence[Mism
     return Condition("Ready", status, first.reason, message)
 
 
-def _reconciling(plan: Plan) -> Condition:
+def _reconciling(plan: Plan, *, is_stalled: bool) -> Condition:
     changing = len({*plan.creating, *plan.deleting, *plan.installing})
     if plan.scale_set_deleting:
         words = "the scale set is being deleted"
@@ -198,7 +205,7 @@ def _reconciling(plan: Plan) -> Condition:
     # Deletions that wait for approval make no progress.
     planned = planned_changes(plan)
     rollout = rollout_notes.describe_all(plan)
-    if rollout and will_change(plan):
+    if rollout and will_change(plan) and not is_stalled:
         words = "; ".join(filter(None, [rollout, planned]))
         return Condition("Reconciling", ConditionStatus.TRUE, "RollingOut", words)
     if planned:
@@ -206,16 +213,23 @@ def _reconciling(plan: Plan) -> Condition:
     if changing:
         words = f"changes to {counted(changing, 'VM')} in progress"
         return Condition("Reconciling", ConditionStatus.TRUE, "UnderWay", words)
-    if (plan.replacing or plan.leaving is not None) and will_change(plan) and not plan.obstacles:
-        # Before and after the replacement of a VM, only its record changes.
-        words = "the scale set records which VMs are replaced"
-        if plan.replacing:
-            words = f"{counted(len(plan.replacing), 'VM')} to replace"
+    if words := _between_replacements(plan):
         return Condition("Reconciling", ConditionStatus.TRUE, "UnderWay", words)
     words = rollout or "no changes planned or in progress"
     if plan.awaits_approval:
         words = "no changes are made before the plan is approved"
     return Condition("Reconciling", ConditionStatus.FALSE, "NothingToDo", words)
+
+
+def _between_replacements(plan: Plan) -> str:
+    """Say what is being replaced while no VM is created or deleted; empty if nothing is."""
+    if plan.obstacles:
+        return ""
+    names = {*dict(plan.to_repair), *(plan.replacing if will_change(plan) else ())}
+    if names:
+        return f"{counted(len(names), 'VM')} to replace"
+    # Before and after the replacement of a VM, only its record changes.
+    return "" if plan.leaving is None else "the scale set records which VMs are replaced"
 
 
 def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
@@ -231,16 +245,28 @@ def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condit
         return Condition(
             "Stalled", ConditionStatus.TRUE, lasting[0].reason.value, lasting[0].detail
         )
+    return _stalled_by_vms(plan, mismatches)
+
+
+def _stalled_by_vms(plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
+    """The condition Stalled of a fleet in which no change is blocked."""
     if any(one.stuck for one in plan.rollouts):
         words = rollout_notes.describe_all(plan)
         return Condition("Stalled", ConditionStatus.TRUE, ROLLOUT_STUCK, words)
+    if plan.broken_successors:
+        verb = "does" if len(plan.broken_successors) == 1 else "do"
+        words = (
+            f"a replacement cannot be completed: {some(plan.broken_successors)} {verb} not serve"
+        )
+        return Condition("Stalled", ConditionStatus.TRUE, REPLACEMENT_STUCK, words)
     stopped = [one for one in mismatches if one.reason in INSTANCES_NEED_PERSON]
     if stopped and not (is_changing(plan) and will_change(plan)):
         words = "; ".join(one.message for one in stopped)
         return Condition("Stalled", ConditionStatus.TRUE, stopped[0].reason, words)
-    return Condition(
-        "Stalled", ConditionStatus.FALSE, "Moving", "no change waits for manual action"
-    )
+    words = "no change waits for manual action"
+    if any(one.held for one in plan.rollouts):
+        words = "the rollout was stopped on purpose"
+    return Condition("Stalled", ConditionStatus.FALSE, "Moving", words)
 
 
 def _spread(plan: Plan) -> Condition:

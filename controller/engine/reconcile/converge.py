@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.steps import Prevented
 from controller.core.report.rollout_notes import PROGRESS_DEADLINE
+from controller.core.report.spec_match import will_change
 from controller.engine.reconcile.deadline import Deadline
 from controller.engine.reconcile.other_fleets import fleets_of_command
 from controller.engine.reconcile.outcome import Verb
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.steps import Plan
-    from controller.core.report.spec_match import Mismatch
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.reconcile.reconciler import ProviderWrapper
     from controller.engine.system.clock import DaemonClock
@@ -119,7 +119,7 @@ class _Progress:
         self.latest: dict[str, PassReport] = {}
         self._idle: Counter[str] = Counter()
         self._rejected: Counter[str] = Counter()
-        self._unchanged: dict[str, tuple[datetime, Sequence[Mismatch] | None]] = {}
+        self._unchanged: dict[str, tuple[datetime, list[tuple[str, str]] | None]] = {}
 
     @property
     def open(self) -> list[Fleet]:
@@ -179,15 +179,16 @@ class _Progress:
             return self._is_idle(report)
         if plan.obstacles:
             return self._is_blocked(report, plan, deadline)
-        ends = [one.until for one in plan.rollouts if one.until and one.until > report.ended_at]
-        if _any_before(ends, deadline):
-            # The rollout observes its new VMs until then, or is suspended.
+        ends = [end for end in plan.continues_at if end > report.ended_at]
+        if _any_before(ends, deadline) or (ends and will_change(plan)):
+            # A rollout observes its new VMs or is suspended until then, or an unhealthy VM gets time to recover.
             return False
         return report.needs_person or self._is_overdue(report)
 
     def _is_overdue(self, report: PassReport) -> bool:
         """Whether a fleet without changes has not come closer to its spec for too long, for example with unhealthy VMs."""
-        reasons = report.status.mismatches if report.status else ()
+        mismatches = report.status.mismatches if report.status else ()
+        reasons = [(one.reason, one.message) for one in mismatches]
         since, before = self._unchanged.get(report.fleet, (report.ended_at, None))
         if before != reasons:
             since = report.ended_at

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 from controller.core.members import extensions
 from controller.core.model.phase import Phase, classify
 from controller.core.model.pools import assign_pools
-from controller.core.model.tags import created_from
+from controller.core.model.tags import ROLLOUT
+from controller.core.replace import rollout
 from controller.formats.text import time_text
 from controller.formats.views.phrases import lock_word, moment, place_word
 
@@ -27,8 +28,9 @@ if TYPE_CHECKING:
 class InstanceFacts:
     """One instance as it was observed.
 
-    ``owned``: Evenkeel manages it. ``updated``: Evenkeel created it from the current template of its pool. ``obstacle``: what
-    prevents its deletion, None if nothing does. ``failure``: why its last operation or an extension failed.
+    ``owned``: Evenkeel manages it. ``updated``: Evenkeel created it with the current template and a size of its pool.
+    ``obstacle``: what prevents its deletion, None if nothing does.
+    ``failure``: why its last operation or an extension failed.
     """
 
     name: str
@@ -104,10 +106,16 @@ def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
         return "; ".join(["it is being replaced", *kept])
     if facts.name in plan.to_replace:
         return "its replacement was requested; only a few VMs are replaced at a time"
-    if facts.name in plan.rolling:
-        waits = (one.waits for one in plan.rollouts if one.pool == facts.pool and one.waits)
-        return "; it waits: ".join(["a rollout will replace it", *waits])
-    return ""
+    if due := dict(plan.to_repair).get(facts.name):
+        return f"unless it recovers, it is replaced from {moment(due)} on"
+    return _rollout_words(plan, facts) if facts.name in plan.rolling else ""
+
+
+def _rollout_words(plan: Plan, facts: InstanceFacts) -> str:
+    if facts.obstacle:
+        return "a rollout will replace it when it can be deleted"
+    waits = (one.waits for one in plan.rollouts if one.pool == facts.pool and one.waits)
+    return "; the rollout waits: ".join(["a rollout will replace it", *waits])
 
 
 def deletable_words(facts: InstanceFacts) -> str:
@@ -138,9 +146,18 @@ def _facts(
         phase=classify(found, observed_fleet.observed.observed_at),
         health=str(found.health),
         owned=member.owned,
-        updated=pool is not None and created_from(pool.template, member.fingerprint),
+        updated=pool is not None and _is_updated(observed_fleet, pool, member),
         obstacle=obstacle,
         created_at=found.created_at,
         failure=found.failure or extensions.failure_of(found),
         pool=member.pool or "",
     )
+
+
+def _is_updated(observed_fleet: ObservedFleet, pool: Pool, member: Member) -> bool:
+    """Whether a VM is up to date. After ``rollout restart``, only VMs that were created since are."""
+    scale_set, oldest = observed_fleet.observed.scale_set, 0
+    if scale_set and observed_fleet.fleet.update.rolling:
+        entry = rollout.parse_progress(scale_set.tags.get(ROLLOUT)).get(rollout.key_of_pool(pool))
+        oldest = entry.oldest if entry and entry.target == rollout.target_of(pool) else 0
+    return rollout.is_updated(pool, member, oldest)

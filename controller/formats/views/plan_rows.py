@@ -13,6 +13,7 @@ from controller.core.model.steps import (
     EnsureSet,
     Install,
     MarkSet,
+    Prevented,
     Sweep,
     Tag,
 )
@@ -94,7 +95,8 @@ class Totals:
 
     ``delete`` counts VMs, scale sets and orphaned resources (``swept``). A replacement counts in ``create`` and in
     ``delete``. ``later`` are the creations and deletions of later passes, ``released`` fleets that are no longer managed.
-    ``obstacles`` are the blocked changes without which a fleet does not match its spec.
+    ``obstacles`` are the blocked changes without which a fleet does not match its spec. ``new_sets`` are the scale sets to
+    create; ``create`` counts only VMs.
     """
 
     create: int
@@ -108,18 +110,21 @@ class Totals:
     later: int = 0
     released: int = 0
     obstacles: int = 0
+    new_sets: int = 0
 
     @property
     def nothing(self) -> bool:
         """Whether no change is planned, and none is blocked that a fleet needs."""
         changes = self.create or self.change or self.delete or self.swept or self.released
-        return not (changes or self.obstacles)
+        return not (changes or self.new_sets or self.obstacles)
 
     @property
     def line(self) -> str:
         """The summary line in Terraform's words, such as ``Plan: 2 to add, 0 to change, 0 to destroy.``."""
         line = f"Plan: {self.create} to add, {self.change} to change, {self.delete} to destroy."
         released = f" {counted(self.released, 'fleet')} no longer managed." if self.released else ""
+        if self.new_sets and not self.create:
+            line += f" {counted(self.new_sets, 'empty scale set')} to create."
         return line + released
 
     @property
@@ -157,7 +162,12 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
     """Add up plans. The changes of a plan that waits for approval are included."""
     steps = [step for plan in plans for step in (*plan.steps, *plan.later)]
     creates = [step for step in steps if isinstance(step, Create)]
-    changed = {(step.instance, type(step)) for step in steps if isinstance(step, Tag | Install)}
+    changed = {
+        (plan.fleet, step.instance)
+        for plan in plans
+        for step in plan.steps
+        if isinstance(step, Tag | Install)
+    }
     victims = sum(len(step.victims) for step in steps if isinstance(step, Delete))
     sets = sum(isinstance(step, DeleteSet) for step in steps)
     orphans = {step.leftover for step in steps if isinstance(step, Sweep) and not step.marks}
@@ -173,6 +183,7 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
         later=_count(step for plan in plans for step in plan.later),
         released=sum(plan.released for plan in plans),
         obstacles=sum(len(plan.obstacles) for plan in plans),
+        new_sets=sum(isinstance(step, EnsureSet) for step in steps),
     )
 
 
@@ -188,6 +199,17 @@ def _unchanged(plan: Plan) -> int:
 
 def _count(steps: Iterable[Step]) -> int:
     return sum(len(step.victims) if isinstance(step, Delete) else 1 for step in steps)
+
+
+def awaits_fleet_deletion(plan: Plan) -> bool:
+    """Whether the fleet is deleted when its hold time ends."""
+    return any(one.reason is Prevented.TOMBSTONE_HOLD for one in plan.blocked)
+
+
+def has_later_changes(plan: Plan) -> bool:
+    """Whether later passes replace VMs or delete the fleet. This is known without a forecast."""
+    is_replacing = plan.rolling or plan.replacing or plan.to_replace or plan.to_repair
+    return bool(is_replacing or plan.leaving or awaits_fleet_deletion(plan))
 
 
 def unchanged_title(views: Sequence[PlanView]) -> str:

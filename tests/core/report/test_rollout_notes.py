@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.model.tags import LEAVING
+from controller.core.model.tags import ADOPTED, LEAVING, REPLACES
 from controller.core.replace.rollout import State
 from controller.core.report.spec_match import will_change
 from controller.core.report.status import ConditionStatus, Status, compute_status
-from controller.spec.values import Share
+from controller.spec.values import Process, Share, Suspension, UpdateStep
 from providers.base import Health, PowerState, ProvisioningState
+from tests.core.replace.test_repair import ONE_SICK, plan_after, sick
 from tests.core.replace.test_rollout import (
     CREATING,
     SIX,
@@ -22,7 +24,7 @@ from tests.core.replace.test_rollout import (
     rolling,
     updated,
 )
-from tests.harness.builders import NOW, a_catalog, a_fleet, a_lock, observed
+from tests.harness.builders import NOW, a_catalog, a_fleet, a_lock, a_member, observed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -138,3 +140,81 @@ def test_requested_replacement_is_in_progress(tag: str) -> None:
     made = plan_with({LEAVING: tag}, SIX, a_fleet(6))
     assert made.steps == ()
     assert reason(status_of(made, SIX), "Reconciling") == ("UnderWay", ConditionStatus.TRUE)
+
+
+@pytest.mark.parametrize(
+    "stopped",
+    [
+        {"suspended": True},
+        {"absent": True},
+        {"suspensions": (Suspension(Process.CREATE, "ana", "audit", NOW + timedelta(days=1)),)},
+    ],
+    ids=["suspended", "released", "no creations"],
+)
+def test_stopped_fleet_does_not_roll_out(stopped: dict[str, object]) -> None:
+    """A fleet in which no VM may be created is not Reconciling because of its outdated VMs."""
+    fleet = replace(rolling(), **stopped)
+    status = compute_status(fleet, observed(SIX), plan_with(progress(), SIX, fleet))
+    assert reason(status, "Reconciling")[1] is ConditionStatus.FALSE
+
+
+def test_rollout_without_quota_is_not_reconciling() -> None:
+    """A rollout that is Stalled is not in progress at the same time."""
+    full = a_catalog(quotas={"cores": (12, 12)})
+    made = plan_with(progress() | MARKED, SIX, rolling(max_unavailable=Share(0)), catalog=full)
+    assert reason(status_of(made, SIX), "Reconciling")[1] is ConditionStatus.FALSE
+
+
+def test_unhealthy_fleet_stalls_rollout() -> None:
+    """A rollout that cannot begin because too many VMs are unhealthy needs a person."""
+    members = [*map(sick, SIX[:3]), *SIX[3:]]
+    made = plan_with(progress(), members)
+    assert reason(status_of(made, members), "Stalled") == ("RolloutStuck", ConditionStatus.TRUE)
+    assert "web-000003 stop the rollout" in made.notes[-1]
+
+
+@pytest.mark.parametrize(("minutes", "summary"), [(2, "Reconciling"), (11, "Stalled")])
+def test_broken_successor_stalls_fleet(minutes: int, summary: str) -> None:
+    """A requested replacement needs a person if its new VM has not served for ten minutes."""
+    created = NOW - timedelta(minutes=minutes)
+    members = [*SIX, sick(a_member(7, "1", tags={REPLACES: "web-000001"}, created_at=created))]
+    made = plan_with({LEAVING: "1a"}, members, a_fleet(6))
+    assert compute_status(a_fleet(6), observed(members), made).summary == summary
+
+
+def test_skipped_vm_is_listed_as_blocked() -> None:
+    """A lock that keeps a VM out of a rollout is a blocked change, which stalls nothing."""
+    made = plan_with(progress(), locks=[a_lock("web-000001")])
+    assert reason(status_of(made, SIX), "Locked")[1] is ConditionStatus.TRUE
+    assert status_of(made, SIX).summary == "Reconciling"
+    assert "does not affect" not in " ".join(made.notes)
+
+
+def test_paused_rollout_excuses_no_missing_vm() -> None:
+    """A VM that is missing while a rollout is paused is reported in spite of maxUnavailable."""
+    fleet = rolling(max_unavailable=Share(1))
+    made = plan_with(progress(State.PAUSED), SIX[1:], fleet)
+    assert compute_status(fleet, observed(SIX[1:]), made).missing == 1
+
+
+def test_replaced_vms_need_no_work() -> None:
+    """No note asks to delete or tag a VM that repair or a rollout will replace."""
+    due = f"{NOW + timedelta(minutes=7):%H:%M} UTC"
+    assert plan_after(3, ONE_SICK).notes == (
+        f"web-000001 is unhealthy; unless it recovers, it is replaced at {due}",
+    )
+    made = plan_with(progress(), [sick(SIX[0]), *SIX[1:]], replace(rolling(), tags={"team": "b"}))
+    assert "yourself" not in " ".join(made.notes)
+
+
+def test_long_step_has_a_date() -> None:
+    """A step that ends on another day names that day."""
+    fleet = rolling(steps=(UpdateStep(Share(1), 2880),))
+    made = plan_with(progress(serving_since=MINUTES), [*SIX[1:], updated(7, "1")], fleet)
+    assert f"{NOW + timedelta(days=2):%Y-%m-%d}" in made.rollouts[0].waits
+
+
+def test_adopted_vm_is_not_updated() -> None:
+    """A rollout does not count a VM whose template is unknown as up to date."""
+    members = [a_member(1, "1", tags={ADOPTED: "web-000001"}), *SIX[1:]]
+    assert plan_with(progress(), members).rollouts[0].updated == 0

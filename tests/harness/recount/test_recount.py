@@ -45,7 +45,7 @@ FAULTS: Mapping[str, Bug] = {
     for bug in (
         Bug(
             "adopted VMs count as updated",
-            ((instance_facts, "created_from", lambda _template, _fingerprint: True),),
+            ((instance_facts, "_is_updated", lambda *_given: True),),
         ),
         Bug(
             "the SLA is that of the best pool",
