@@ -42,7 +42,7 @@ _NO_EVENT_HISTORY = "events are read from the current state; no history is kept 
 _HELP = """List fleets, instances or events.
 
 FLEET selects fleets by name. READY counts the VMs that run, UPDATED those that
-were created from the current template, SPREAD the VMs in each zone or fault
+have the current template and VM sizes, SPREAD the VMs in each zone or fault
 domain. VMs that are being deleted or replaced do not count. AGE is that of the
 oldest VM. Templates, --query and --sort-by apply to the output of -o json:
 --sort-by to each item, --query to the whole document or, as in az, to the list
