@@ -204,7 +204,7 @@ def _changes(state: FleetState, plan: Plan) -> str:
 def _remedy(reason: str) -> str:
     """Return the remedy for the reason of a condition; empty if none is known."""
     if reason == ROLLOUT_STUCK:
-        return "repair the VM, or undo the edit of the spec"
+        return "repair the VMs that do not serve, or undo the edit of the spec"
     if reason == REPLACEMENT_STUCK:
         return "repair the new VM, or withdraw the request with `evenkeel replace --cancel`"
     return PREVENTED[Prevented(reason)] if reason in set(Prevented) else ""

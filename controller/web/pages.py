@@ -21,7 +21,13 @@ from controller.formats.views.instance_facts import (
     replacement_words,
 )
 from controller.formats.views.phrases import UNMANAGED, place_of
-from controller.formats.views.plan_rows import PlanView, blocked_sentences, rows_of, spread_sentence
+from controller.formats.views.plan_rows import (
+    PlanView,
+    blocked_sentences,
+    has_later_changes,
+    rows_of,
+    spread_sentence,
+)
 from controller.web import svg
 from controller.web.fleet_cards import CardCache, headline, observed_fleet_of, with_problems
 from controller.web.fleet_health import SYMBOLS
@@ -127,10 +133,11 @@ class Pages:
             view,
             now,
             root="../",
-            title=f"{card.name}: {card.health.status}",
+            title=f"{card.label}: {card.health.status}",
             card=card,
             kinds=_legend([card]),
             planned=[row for row in rows if not _is_accepted(row, card)],
+            continues=plan is not None and has_later_changes(plan),
             accepted=[row for row in rows if _is_accepted(row, card)],
             blocked=_unless_shown(blocked_sentences(plan), message) if plan else [],
             notes=_unless_shown(plan.notes, message) if plan else [],
@@ -140,7 +147,7 @@ class Pages:
             query=query,
             total=len(instances),
             instances=[one for one in instances if _instance_matches(one, query)],
-            events=_newest(view.log.of(card.name)),
+            events=_newest(view.log.of(card.state.label)),
         )
 
     def instance(self, view: StateSnapshot, now: datetime, name: str, instance: str) -> str:
@@ -153,7 +160,7 @@ class Pages:
         rows = rows_of(PlanView(card.plan, observed_fleet)) if card.plan else ()
         row = next((one for one in rows if one.name.lower() == wanted), None)
         if facts is None and row is None:
-            raise NoSuchPageError(f"fleet {card.name} has no instance {instance}")
+            raise NoSuchPageError(f"fleet {card.label} has no instance {instance}")
         shown = facts.name if facts else instance
         return self._render(
             "instance.html",
@@ -169,7 +176,9 @@ class Pages:
             replacement=replacement_words(card.plan, facts) if card.plan else "",
             rule=deletable_words(facts) if facts else "",
             failure=_failure(facts),
-            events=_newest(one for one in view.log.of(card.name) if one.event.subject == shown),
+            events=_newest(
+                one for one in view.log.of(card.state.label) if one.event.subject == shown
+            ),
         )
 
     def missing(self, view: StateSnapshot, now: datetime, why: str, depth: int = 0) -> str:

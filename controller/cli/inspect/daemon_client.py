@@ -105,7 +105,10 @@ class Server:
 
     def _known_fleets(self) -> str:
         try:
-            names = [str(one.get("name")) for one in objects(self.listing("fleets")["items"])]
+            names = [
+                str(one.get("label", one.get("name")))
+                for one in objects(self.listing("fleets")["items"])
+            ]
         except CommandError as error:
             if error.code == Exit.THROTTLED:
                 raise

@@ -11,6 +11,7 @@ from controller.cli.inspect.observe_fleets import observe_prepared, prepare
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.options.suggested_command import suggested_command
 from controller.cli.options.wait_conditions import stalled_reason
+from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.engine.reconcile.deadline import Deadline
@@ -53,10 +54,12 @@ class _Waiting:
 
     def evaluate(self, result: ViewResult, now: datetime) -> Mapping[str, Item]:
         """Report fleets that now meet the condition, and return the others. Raises ``CommandError`` if one is stalled."""
-        self.known |= {str(fleet.get("name")) for fleet in result.items}
+        # A fleet is called GROUP/NAME from the moment when another one has its name.
+        self.known -= {str(fleet.get("name")) for fleet in result.items}
+        self.known |= set(map(name_of, result.items))
         rest: dict[str, Item] = {name: {"name": name} for name in sorted(self.known)}
         for fleet in result.items:
-            name = str(fleet.get("name"))
+            name = name_of(fleet)
             if self.goal.met(fleet) and not _is_spec_pending(fleet):
                 if name not in self.done:
                     self.printer.data(f"fleet/{name} condition met: {self.goal.text}")

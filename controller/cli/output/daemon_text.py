@@ -61,7 +61,7 @@ class DaemonDescriptions:
         daemon: Section = ("Daemon", _daemon(state, now, screen))
         events: Section = ("Events", _events(state, view, now, screen, address))
         notice = _frozen(state, screen)
-        return page(state.name, [*sections, daemon, events], screen, notice=notice)
+        return page(state.label, [*sections, daemon, events], screen, notice=notice)
 
     def explain(self, state: FleetState, instance: str, now: datetime, width: int) -> str:
         """Explain the plan of a fleet or an instance. Raises LookupError for an unknown instance."""
@@ -87,14 +87,14 @@ class DaemonDescriptions:
 
 def _not_observed(state: FleetState) -> str:
     reason = f": {state.next_pass_reason}" if state.next_pass_reason else ""
-    return f"{state.name} has not been observed yet{reason}"
+    return f"{state.label} has not been observed yet{reason}"
 
 
 def _frozen(state: FleetState, screen: Screen) -> str:
     freeze = state.accepted_spec.freeze
     if freeze is None:
         return ""
-    text = f"{state.name} is frozen ({freeze.reason}): {freeze.detail}"
+    text = f"{state.label} is frozen ({freeze.reason}): {freeze.detail}"
     return f"{screen.wrap(text, '  ', first='')}\n\n"
 
 
@@ -134,7 +134,7 @@ def _listing(kind: str, state: FleetState, address: str) -> str:
 def _events(
     state: FleetState, view: StateSnapshot, now: datetime, screen: Screen, address: str
 ) -> list[str]:
-    found = view.log.of(state.name)
+    found = view.log.of(state.label)
     shown = found[-MAX_EVENTS:]
     freeze = state.accepted_spec.freeze
     printed = {freeze.detail: "see above"} if freeze else {}

@@ -17,7 +17,6 @@ from controller.formats.views.phrases import place_of
 from controller.formats.views.plan_rows import (
     MEANINGS,
     PlanView,
-    awaits_fleet_deletion,
     blocked_sentences,
     has_later_changes,
     notes_of,
@@ -154,8 +153,6 @@ def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row:
     replacement = replacement_words(fleet_view.plan, facts)
     if replacement:
         return replacement
-    if facts and facts.owned and not facts.obstacle and awaits_fleet_deletion(fleet_view.plan):
-        return "it is deleted with the fleet, after the hold time"
     blocked = any((one.instance or "").lower() == name.lower() for one in fleet_view.plan.blocked)
     return "none, because its deletion is blocked" if blocked else "none"
 

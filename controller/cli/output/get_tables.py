@@ -59,19 +59,16 @@ def _field(name: str) -> Callable[[Item, datetime], str]:
 def name_of(item: Item) -> str:
     """The name of an item, or the object of an event.
 
-    If two fleets have the same name, so have their VMs: then the name begins with the fleet, as ``explain`` accepts it.
+    If two fleets have the same name, it begins with the resource group, and those of their VMs with the fleet, as
+    ``explain`` accepts them.
     """
-    name, fleet = str(item.get("name") or item.get("object") or UNKNOWN), str(item.get("fleet"))
+    name = str(item.get("label") or item.get("name") or item.get("object") or UNKNOWN)
+    fleet = str(item.get("fleet"))
     return f"{fleet}/{name}" if "/" in fleet and "/" not in name else name
 
 
 def _name(item: Item, _now: datetime) -> str:
     return name_of(item)
-
-
-def _label(item: Item, now: datetime) -> str:
-    """The name of a fleet, with the resource group if a daemon has two fleets of that name."""
-    return _field("label" if "label" in item else "name")(item, now)
 
 
 def _sizes(item: Item, _now: datetime) -> str:
@@ -143,7 +140,7 @@ def _last_seen(item: Item, now: datetime) -> str:
 
 COLUMNS: Mapping[str, tuple[Column, ...]] = {
     "fleets": (
-        Column("NAME", _label),
+        Column("NAME", _name),
         Column("READY", _field("ready")),
         Column("DESIRED", _field("desired")),
         Column("UPDATED", _field("updated")),

@@ -42,7 +42,7 @@ def text_lines(result: SimulationResult, screen: Screen) -> Iterator[str]:
     yield ""
     yield f"After {result.hours:g} h:"
     for history in result.histories:
-        text = f"{history.fleet.name}: {'; '.join(_final_state(history, result.start))}"
+        text = f"{history.fleet.title}: {'; '.join(_final_state(history, result.start))}"
         yield screen.wrap(text, "    ", first="  ")
         yield screen.wrap(_work(history), "    ", first="    ")
     yield f"  Requests to the provider: {_request_counts(result.calls)}."
@@ -124,7 +124,7 @@ def _fleet_entry(history: FleetHistory) -> Json:
         else ()
     )
     return {
-        "name": history.fleet.name,
+        "name": history.fleet.title,
         "replicas": history.fleet.replicas,
         "instances": len(members),
         "convergedSince": None

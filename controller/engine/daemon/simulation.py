@@ -59,7 +59,7 @@ class FleetHistory:
         )
         self.events += self._new_events(report)
         self.events += events_of_conditions(
-            self.fleet.name, before, self.condition_history, report.ended_at
+            self.fleet.title, before, self.condition_history, report.ended_at
         )
         self.changes += Counter(one.verb for one in report.outcomes if one.accepted)
         self.passes += 1
@@ -110,7 +110,7 @@ async def simulate_passes(
 
 
 async def _pass(history: FleetHistory, provider: Provider, clock: Clock) -> PassReport:
-    memories = {history.fleet.name: history.last_report.memory} if history.last_report else {}
+    memories = {history.fleet.title: history.last_report.memory} if history.last_report else {}
     (report,) = await reconcile_once(
         [history.fleet], provider, clock, memories=memories, number=history.passes + 1
     )

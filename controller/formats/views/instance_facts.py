@@ -12,6 +12,7 @@ from controller.core.model.tags import ROLLOUT
 from controller.core.replace import rollout
 from controller.formats.text import time_text
 from controller.formats.views.phrases import lock_word, moment, place_word
+from controller.formats.views.plan_rows import awaits_fleet_deletion
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -98,16 +99,18 @@ def instances_of(observed_fleet: ObservedFleet) -> tuple[InstanceFacts, ...]:
 
 
 def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
-    """Say that a VM is being replaced, or will be, and what that waits for; empty for all others."""
+    """Say that a VM is being replaced, or that a later pass replaces or deletes it, and what that waits for; otherwise empty."""
     if facts is None:
         return ""
+    if facts.owned and not facts.obstacle and awaits_fleet_deletion(plan):
+        return "it is deleted with the fleet, after the hold time"
     if facts.name in plan.replacing:
         kept = (one.detail for one in plan.waiting if one.instance == facts.name)
         return "; ".join(["it is being replaced", *kept])
     if facts.name in plan.to_replace:
         return "its replacement was requested; only a few VMs are replaced at a time"
     if due := dict(plan.to_repair).get(facts.name):
-        return f"unless it recovers, it is replaced from {moment(due)} on"
+        return f"unless it recovers, it is replaced after {moment(due)}"
     return _rollout_words(plan, facts) if facts.name in plan.rolling else ""
 
 
