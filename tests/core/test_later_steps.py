@@ -16,7 +16,7 @@ from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Process, Share, Suspension, UpdateStep
 from tests.core.cleanup.ending_fleets import DELETED, observed_fleet
 from tests.core.cleanup.orphan_observations import an_orphan, cleaning_fleet, observed_with
-from tests.core.replace.test_repair import ONE_SICK, fleet_of
+from tests.core.replace.test_repair import ONE_FAILING, fleet_of
 from tests.core.replace.test_rollout import SIX, edited_pool, progress, rolling, with_tags
 from tests.harness.builders import NOW, a_catalog, a_fleet, a_lock, a_member, members_in, observed
 
@@ -120,8 +120,8 @@ CHANGES = {
         6,
     ),
     "suspended creations": (suspended(a_fleet(8), Process.CREATE), observed(SIX), 2, 0),
-    "repair": (fleet_of(9), observed(ONE_SICK), 1, 1),
-    "suspended repair": (suspended(fleet_of(9), Process.REPAIR), observed(ONE_SICK), 1, 1),
+    "repair": (fleet_of(9), observed(ONE_FAILING), 1, 1),
+    "suspended repair": (suspended(fleet_of(9), Process.REPAIR), observed(ONE_FAILING), 1, 1),
 }
 
 

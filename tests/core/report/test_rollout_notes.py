@@ -14,7 +14,7 @@ from controller.core.report.spec_match import will_change
 from controller.core.report.status import ConditionStatus, Status, compute_status
 from controller.spec.values import Process, Share, Suspension, UpdateStep
 from providers.base import Health, PowerState, ProvisioningState
-from tests.core.replace.test_repair import ONE_SICK, plan_after, sick
+from tests.core.replace.test_repair import ONE_FAILING, failing, plan_after
 from tests.core.replace.test_rollout import (
     CREATING,
     SIX,
@@ -167,7 +167,7 @@ def test_rollout_without_quota_is_not_reconciling() -> None:
 
 def test_unhealthy_fleet_stalls_rollout() -> None:
     """A rollout that cannot begin because too many VMs are unhealthy needs a person."""
-    members = [*map(sick, SIX[:3]), *SIX[3:]]
+    members = [*map(failing, SIX[:3]), *SIX[3:]]
     made = plan_with(progress(), members)
     assert reason(status_of(made, members), "Stalled") == ("RolloutStuck", ConditionStatus.TRUE)
     assert "web-000003 stop the rollout" in made.notes[-1]
@@ -177,7 +177,7 @@ def test_unhealthy_fleet_stalls_rollout() -> None:
 def test_broken_successor_stalls_fleet(minutes: int, summary: str) -> None:
     """A requested replacement needs a person if its new VM has not served for ten minutes."""
     created = NOW - timedelta(minutes=minutes)
-    members = [*SIX, sick(a_member(7, "1", tags={REPLACES: "web-000001"}, created_at=created))]
+    members = [*SIX, failing(a_member(7, "1", tags={REPLACES: "web-000001"}, created_at=created))]
     made = plan_with({LEAVING: "1a"}, members, a_fleet(6))
     assert compute_status(a_fleet(6), observed(members), made).summary == summary
 
@@ -200,10 +200,12 @@ def test_paused_rollout_excuses_no_missing_vm() -> None:
 def test_replaced_vms_need_no_work() -> None:
     """No note asks to delete or tag a VM that repair or a rollout will replace."""
     due = f"{NOW + timedelta(minutes=7):%H:%M} UTC"
-    assert plan_after(3, ONE_SICK).notes == (
+    assert plan_after(3, ONE_FAILING).notes == (
         f"web-000001 is unhealthy; unless it recovers, it is replaced at {due}",
     )
-    made = plan_with(progress(), [sick(SIX[0]), *SIX[1:]], replace(rolling(), tags={"team": "b"}))
+    made = plan_with(
+        progress(), [failing(SIX[0]), *SIX[1:]], replace(rolling(), tags={"team": "b"})
+    )
     assert "yourself" not in " ".join(made.notes)
 
 
