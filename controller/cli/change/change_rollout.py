@@ -56,7 +56,7 @@ def change_rollout(request: RolloutRequest) -> int:
     fleet = select_one(load_specs(request.paths, printer), request.fleet)
     if not fleet.update.rolling:
         raise CommandError(
-            f"fleet {fleet.name} has no rollouts",
+            f"fleet {fleet.title} has no rollouts",
             hint="add spec.update to its spec, such as: update: {}",
         )
     if action is None:
@@ -64,7 +64,7 @@ def change_rollout(request: RolloutRequest) -> int:
 
     def values(fleet: Fleet, observed: Observed) -> dict[str, str]:
         if observed.scale_set is None:
-            raise CommandError(f"the scale set of fleet {fleet.name} does not exist")
+            raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
         return {ROLLOUT: rollout.after_action(_context(fleet, observed), action)}
 
     if request.dry_run:
@@ -72,7 +72,7 @@ def change_rollout(request: RolloutRequest) -> int:
         if printer.output == "text":
             printer.data(f"rollout {action.value} {fleet.title}: would be accepted\n")
         else:
-            printer.document({"fleet": fleet.name, "action": action.value, "dryRun": True})
+            printer.document({"fleet": fleet.title, "action": action.value, "dryRun": True})
         return Exit.DONE
     why = request.recording.sentence(f"rollout {action.value}")
     recording = Recording(
@@ -83,9 +83,9 @@ def change_rollout(request: RolloutRequest) -> int:
     )
     change_tags((fleet,), TagChange(values, why), recording, request.source, printer)
     if printer.output == "text":
-        printer.data(_DONE[action].format(fleet.name) + "\n")
+        printer.data(_DONE[action].format(fleet.title) + "\n")
     else:
-        printer.document({"fleet": fleet.name, "action": action.value})
+        printer.document({"fleet": fleet.title, "action": action.value})
     return Exit.DONE
 
 
@@ -104,14 +104,14 @@ def _show(request: RolloutRequest, fleet: Fleet) -> int:
     report = _dry_pass(request, fleet)
     observed_of(report)
     if report.plan is None:
-        raise CommandError(f"fleet {fleet.name} could not be planned")
+        raise CommandError(f"fleet {fleet.title} could not be planned")
     rows = _rows(report.plan)
     if request.printer.output == "text":
         request.printer.data(_text(fleet, rows, report.plan))
     else:
         replacing = [{"name": one.instance, "why": one.detail} for one in report.plan.waiting]
         document: dict[str, Json] = {
-            "fleet": fleet.name,
+            "fleet": fleet.title,
             "pools": [*rows],
             "replacing": [*replacing],
         }
@@ -137,7 +137,7 @@ def _rows(plan: Plan) -> list[dict[str, Json]]:
 
 
 def _text(fleet: Fleet, rows: list[dict[str, Json]], plan: Plan) -> str:
-    lines = [f"{fleet.name}   {plan.desired} desired, {plan.observed} current"]
+    lines = [f"{fleet.title}   {plan.desired} desired, {plan.observed} current"]
     for row in rows:
         updated, desired = int(str(row["updated"])), int(str(row["desired"]))
         filled = _BAR * min(updated, desired) // max(1, desired)

@@ -70,7 +70,7 @@ def operate(request: PowerRequest) -> int:
             composition.run(_operate(request, fleet, composition, wrap_provider))
     done = "would be accepted" if request.dry_run else "requested"
     if printer.output == "text":
-        printer.data(f"{request.verb} {fleet.name}/{instance}: {done}\n")
+        printer.data(f"{request.verb} {fleet.title}/{instance}: {done}\n")
     else:
         printer.document({"operation": request.verb, "instance": instance, "result": done})
     return Exit.DONE
@@ -93,7 +93,7 @@ async def _check(request: PowerRequest, fleet: Fleet, composition: Composition) 
 def _member(fleet: Fleet, members: tuple[Member, ...], name: str) -> Member:
     found = next((one for one in members if one.name.lower() == name.lower() and one.owned), None)
     if found is None:
-        raise CommandError(f"fleet {fleet.name} manages no instance {name}")
+        raise CommandError(f"fleet {fleet.title} manages no instance {name}")
     return found
 
 

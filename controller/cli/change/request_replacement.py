@@ -115,7 +115,7 @@ def _new_value(
 ) -> str:
     """Return the new value of the tag. Raises ``CommandError`` for VMs that the fleet does not manage."""
     if observed.scale_set is None:
-        raise CommandError(f"the scale set of fleet {fleet.name} does not exist")
+        raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
     members = [_member(fleet, observed, name) for name in names]
     present = marks.parse_marks(observed.scale_set.tags.get(LEAVING))
     if request.cancel:
@@ -126,7 +126,7 @@ def _new_value(
     found = marks.request(present, members)
     if found is None:
         raise CommandError(
-            f"too many instances of {fleet.name} are to be replaced: the tag {LEAVING} is full",
+            f"too many instances of {fleet.title} are to be replaced: the tag {LEAVING} is full",
             hint="wait until some are replaced, then request the others",
         )
     return marks.format_marks(found)
@@ -135,11 +135,11 @@ def _new_value(
 def _member(fleet: Fleet, observed: Observed, name: str) -> Member:
     found = next((one for one in observed.members if one.name.lower() == name.lower()), None)
     if found is None:
-        raise CommandError(f"fleet {fleet.name} has no instance {name}")
+        raise CommandError(f"fleet {fleet.title} has no instance {name}")
     if not found.owned:
         raise CommandError(
-            f"{name} is in the scale set of fleet {fleet.name}, but is not managed by it",
-            hint=f"to manage it, add it to spec.adopt of {fleet.name}",
+            f"{name} is in the scale set of fleet {fleet.title}, but is not managed by it",
+            hint=f"to manage it, add it to spec.adopt of {fleet.title}",
         )
     return found
 

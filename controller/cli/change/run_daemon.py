@@ -196,9 +196,9 @@ class _Run:
         """Seconds on the provider's clock for each real second; only a simulated region can differ from 1."""
         return 1.0 if self._is_azure else self.request.speed
 
-    def _fleet_lease(self, on_trouble: Callable[[str], None]) -> FleetLease:
+    def _fleet_lease(self, on_problem: Callable[[str], None]) -> FleetLease:
         try:
-            return daemon_lease(self.lease, on_trouble)
+            return daemon_lease(self.lease, on_problem)
         except CompositionError as error:
             code = FAILURE_CODES.get(error.verdict, Exit.ERROR)
             raise CommandError(str(error), code=code) from error

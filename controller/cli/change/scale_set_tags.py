@@ -104,7 +104,7 @@ async def _change(
                 is_changed = isinstance(error, Conflict) and error.code == PRECONDITION_FAILED
                 if not is_changed or attempt == _ATTEMPTS:
                     raise CommandError(
-                        f"{fleet.name}: {error}", code=failure_code(error)
+                        f"{fleet.title}: {error}", code=failure_code(error)
                     ) from error
             report = await run_pass(fleet, provider, clock, dry_run=True)
 
@@ -122,11 +122,11 @@ async def _after_deletions(
             return report
         if number == 0:
             names = some(report.plan.deleting)
-            printer.message(f"evenkeel: {fleet.name}: waiting for the deletion of {names}")
+            printer.message(f"evenkeel: {fleet.title}: waiting for the deletion of {names}")
         await clock.sleep(_POLL_SECONDS)
         report = await run_pass(fleet, provider, clock, dry_run=True)
     raise CommandError(
-        f"{fleet.name}: a deletion is still running after ten minutes, and changing the scale set could interrupt it",
+        f"{fleet.title}: a deletion is still running after ten minutes, and changing the scale set could interrupt it",
         hint="try again later",
     )
 
@@ -141,7 +141,7 @@ async def _write(
     observed = observed_of(report)
     scale_set, new = observed.scale_set, change.values(fleet, observed)
     if scale_set is None or report.plan is None:
-        raise CommandError(f"the scale set of fleet {fleet.name} does not exist")
+        raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
     tags = {
         name: text for name, text in {**scale_set.tags, **new}.items() if text or name not in new
     }

@@ -147,7 +147,7 @@ def _in_progress(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         verb = "has" if len(slow) == 1 else "have"
         yield (
             f"{some(slow)} {verb} been Creating for more than {_CREATION_TIMEOUT_MINUTES} minutes but "
-            f"{_is(slow)} running; Evenkeel does not replace running VMs"
+            f"{_is(slow)} running; a running VM does not count as a failed creation"
         )
     deleting = context.by_phase.deleting
     if deleting:
@@ -183,8 +183,8 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "failed after they had run and may hold data; Evenkeel does not delete them",
     ),
     Phase.STOPPED: (
-        "was stopped outside Evenkeel; start it again, or delete it to get a new one",
-        "were stopped outside Evenkeel; start them again, or delete them to get new ones",
+        "is stopped; start it again, or delete it to get a new one",
+        "are stopped; start them again, or delete them to get new ones",
     ),
     Phase.DEGRADED: (
         "is running, but its last operation or an extension failed; Evenkeel does not replace it",
@@ -199,8 +199,8 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "are being deallocated or changed; Evenkeel soon checks whether they were evicted",
     ),
     Phase.UNHEALTHY: (
-        "is unhealthy; Evenkeel does not replace it, delete it yourself to get a new one",
-        "are unhealthy; Evenkeel does not replace them, delete them yourself to get new ones",
+        "is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
+        "are unhealthy; Evenkeel does not replace them automatically; use evenkeel replace",
     ),
 }
 """States in which Evenkeel leaves a VM alone, with the note for one VM and for several."""

@@ -81,7 +81,7 @@ def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[
 
 
 def describe(one: PoolRollout) -> str:
-    """Say how far a rollout is and what it waits for; empty if there is nothing to replace, or nobody asked for it."""
+    """Say how far a rollout is and what it waits for; empty if there is nothing to replace, or no rollout was requested."""
     if not one.outdated or one.idle:
         return ""
     where = f" of pool {one.pool}" if one.pool else ""
@@ -109,7 +109,7 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             verb = "is" if one.outdated == 1 else "are"
             yield (
                 f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, from before spec.update was added; "
-                f"to replace {'it' if one.outdated == 1 else 'them'}: evenkeel rollout restart {context.fleet.title}"
+                f"to replace {'it' if one.outdated == 1 else 'them'}: `evenkeel rollout restart {context.fleet.title}`"
             )
         elif words := describe(one):
             yield words

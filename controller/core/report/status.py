@@ -234,7 +234,7 @@ def _between_replacements(plan: Plan) -> str:
 
 def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
     if is_observe_only(fleet):
-        # Who suspended or released the fleet wants no changes, and may have stopped VMs or started another controller.
+        # A suspended or released fleet must not change, and its owner may have stopped VMs or started another controller.
         words = "the spec asks for no changes"
         return Condition("Stalled", ConditionStatus.FALSE, OBSERVE_ONLY, words)
     if plan.approval is not None and plan.awaits_approval:

@@ -69,7 +69,7 @@ def test_documented_example() -> None:
 def test_slow_creation_is_noted() -> None:
     """A running VM whose creation takes too long is named and not replaced."""
     made = planned(1, a_member(1, provisioning_state=ProvisioningState.CREATING))
-    words = "web-000001 has been Creating for more than 30 minutes but is running; Evenkeel does not replace running VMs"
+    words = "web-000001 has been Creating for more than 30 minutes but is running; a running VM does not count as a failed creation"
     assert made.notes == ("1 VM is being created", words)
 
 
@@ -85,15 +85,15 @@ def test_creation_of_thirty_minutes() -> None:
     [
         (
             {"health": Health.UNHEALTHY},
-            "web-000001 is unhealthy; Evenkeel does not replace it, delete it yourself to get a new one",
+            "web-000001 is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
         ),
         (
             {"power_state": PowerState.STOPPED},
-            "web-000001 was stopped outside Evenkeel; start it again, or delete it to get a new one",
+            "web-000001 is stopped; start it again, or delete it to get a new one",
         ),
         (
             {"power_state": PowerState.DEALLOCATED},
-            "web-000001 was stopped outside Evenkeel; start it again, or delete it to get a new one",
+            "web-000001 is stopped; start it again, or delete it to get a new one",
         ),
         (
             FAILED,

@@ -113,3 +113,14 @@ def test_control_characters_are_visible(shell: Shell) -> None:
     hold = r'"evenkeel-hold": "reason=\u001b[2J", "evenkeel-fleet":'
     _edit(shell, ".evenkeel/region.json", '"evenkeel-fleet":', hold)
     assert r"\x1b[2J" in shell.run("rollout", "status", "web").out
+
+
+def test_advice_for_equally_named_fleets(shell: Shell) -> None:
+    """If two fleets have one name, the suggested restart and its result name the resource group."""
+    path = shell.spec(replicas=1)
+    assert shell.run("reconcile", path, "--until-converged").code == 0
+    text = (shell.folder / path).read_text(encoding="utf-8")
+    shell.write("specs/other.yaml", text.replace("web-rg", "other-rg"))
+    shell.write(path, text.replace("sizeGiB: 64", "sizeGiB: 128") + "  update: {}\n")
+    assert "`evenkeel rollout restart web-rg/web`" in shell.run("explain", "web-rg/web").out
+    assert "web-rg/web" in shell.run("rollout", "restart", "web-rg/web").out
