@@ -241,6 +241,16 @@ def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> M
 async def with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
     """Try a read up to ``ATTEMPTS`` times, with pauses of 1, 2 and 4 seconds or as given by ``Retry-After``."""
     started = clock.now
+    # Nearly all reads succeed at once, and preparing retries for each took a twentieth of a pass.
+    try:
+        return await read()
+    except ProviderError as error:
+        first = [error]
+
+    async def attempt() -> T:
+        if first:
+            raise first.pop()
+        return await read()
 
     def pause(state: RetryCallState) -> float:
         error = state.outcome.exception() if state.outcome else None
@@ -263,7 +273,7 @@ async def with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
         retry=retry_if_exception(worth_repeating),
         reraise=True,
     )
-    return await retrying(read)
+    return await retrying(attempt)
 
 
 def _seconds_until(error: Throttled, clock: Clock) -> float:

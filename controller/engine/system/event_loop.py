@@ -21,7 +21,14 @@ T = TypeVar("T")
 
 def run(work: Coroutine[Any, Any, T]) -> T:
     """Run ``work`` in a new event loop. SIGTERM cancels it, as SIGINT does, and then calls the handler of the program."""
-    return asyncio.run(_until_sigterm(work))
+    # Not the result of the task: Python 3.11 formats that twice when it restores the handler of SIGINT.
+    results: list[T] = []
+
+    async def keep_result() -> None:
+        results.append(await _until_sigterm(work))
+
+    asyncio.run(keep_result())
+    return results[0]
 
 
 async def _until_sigterm(work: Coroutine[Any, Any, T]) -> T:

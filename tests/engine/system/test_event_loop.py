@@ -73,3 +73,23 @@ def test_result_without_a_signal() -> None:
         return 3
 
     assert event_loop.run(work()) == 3
+
+
+def test_result_is_not_formatted() -> None:
+    """The result, which may be the reports of a thousand fleets, is returned without being converted to text."""
+    formatted: list[object] = []
+
+    class Reports:
+        def __repr__(self) -> str:
+            formatted.append(self)
+            return "reports"
+
+    async def work() -> Reports:
+        return Reports()
+
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        assert isinstance(event_loop.run(work()), Reports)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert formatted == []
