@@ -61,8 +61,8 @@ prometheus: $(RUNTIME_STAMP) ## unpack Prometheus and promtool into .venv, for t
 test: $(STAMP) browser prometheus ## run all tests (ten minutes)
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 2)) --dist worksteal -q
 
-thorough: $(STAMP) ## run all cases of the tests of which `make test` samples a part (half an hour)
-	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q tests/harness/stories tests/engine/reconcile tests/core tests/harness/recount tests/harness/simulation tests/harness/crashpoints tests/providers/azure/test_azure_throughput.py tests/web/test_in_browser.py
+thorough: $(STAMP) browser prometheus ## run all tests with all cases, of which `make test` samples a part
+	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
 check: $(STAMP) ## check format, lint and types, and run the fast tests (45 seconds)
 	@$(BIN)/ruff format --check --quiet . || { echo "run: make format" >&2; exit 1; }

@@ -1,8 +1,11 @@
-"""Distributes tests to workers, and lists at the end of a run what was skipped."""
+"""Keeps workers fast, distributes tests to them, and lists at the end of a run what was skipped."""
 
 from __future__ import annotations
 
+import gc
 import os
+import signal
+from functools import partial
 from typing import TYPE_CHECKING
 
 from tests.harness.distribution import SLOW_SECONDS, distribute
@@ -11,6 +14,22 @@ if TYPE_CHECKING:
     import pytest
 
 LEFT_OUT = "were left out"
+
+
+def pytest_sessionstart() -> None:
+    """Pause garbage collection while tests are collected, and keep ``asyncio.run`` from handling SIGINT.
+
+    To restore the default handler, Python 3.11 formats the result of each ``asyncio.run`` twice.
+    """
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        gc.disable()
+        signal.signal(signal.SIGINT, partial(signal.default_int_handler))
+
+
+def pytest_collection_finish() -> None:
+    """Exclude modules and tests from garbage collection: they live until the end."""
+    gc.freeze()
+    gc.enable()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -13,7 +13,7 @@ from tests.harness.thorough import THOROUGH
 
 
 @pytest.mark.slow(seconds=10)
-@pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 40, 20))
+@pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 20, 20))
 def test_fleets_keep_serving(first: int) -> None:
     """No life of a small fleet breaks a rule."""
     found = {seed: FleetLife(seed).run() for seed in range(first, first + 20)}
@@ -23,7 +23,7 @@ def test_fleets_keep_serving(first: int) -> None:
 @pytest.mark.slow(seconds=10)
 def test_large_fleets_keep_serving() -> None:
     """Nor does one of a fleet with up to 200 VMs, whose large deletions need approvals."""
-    found = {seed: FleetLife(seed, largest=60).run() for seed in range(100 if THOROUGH else 4)}
+    found = {seed: FleetLife(seed, largest=60).run() for seed in range(100 if THOROUGH else 2)}
     assert {seed: what for seed, what in found.items() if what} == {}
 
 

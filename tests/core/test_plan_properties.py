@@ -29,6 +29,7 @@ from tests.harness.random_fleets import (
     plain_observations,
     without_obstacles,
 )
+from tests.harness.thorough import THOROUGH
 
 WORLDS = {"fleet": fleets(), "seen": observations(), "memory": MEMORIES}
 FEW = settings(max_examples=60, deadline=None, derandomize=True)
@@ -114,7 +115,7 @@ def test_spread_is_optimal(fleet: Fleet, seen: Observed) -> None:
 
 
 @pytest.mark.slow
-@settings(FEW, max_examples=400)
+@settings(FEW, max_examples=400 if THOROUGH else 150)
 @given(**WORLDS)
 def test_many_plans_are_safe(fleet: Fleet, seen: Observed, memory: Memory) -> None:
     """Planner and guard agree for many more random fleets."""

@@ -100,7 +100,7 @@ def lost(fleet: Fleet, seen: Observed, victims: Sequence[str], answers: set[Answ
 
 
 @pytest.mark.slow(seconds=5)
-@pytest.mark.parametrize("first", range(0, 20_000 if THOROUGH else 800, 200))
+@pytest.mark.parametrize("first", range(0, 20_000 if THOROUGH else 400, 200))
 def test_edits_leave_enough_serving_vms(first: int) -> None:
     """With all approvals, at most one in twenty VMs is missing, and the guard accepts the plan."""
     for seed in range(first, first + 200):

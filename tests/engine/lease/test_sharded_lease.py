@@ -305,8 +305,8 @@ def test_store_failures_never_allow_two_writers(seed: int) -> None:
 
 @pytest.mark.slow
 def test_many_store_failures() -> None:
-    """The same for fifteen more seeds, with ``make thorough`` for thirty."""
-    for seed in one_in(2, range(6, 36)):
+    """The same for five more seeds, with ``make thorough`` for thirty."""
+    for seed in one_in(6, range(6, 36)):
         asyncio.run(check_storm(world(seed)))
 
 

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from tests.engine.lease.stopped_processes import LeaseSetup, Result
-    from tests.harness.fakes.azurite import Azurite
+    from tests.harness.thorough import one_in
+from tests.harness.fakes.azurite import Azurite
 
 T = TypeVar("T")
 
@@ -66,7 +67,7 @@ def test_process_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> N
 
 @pytest.mark.slow(seconds=60)
 def test_daemon_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> None:
-    """The same with two and three ``evenkeel run``: the paused one records no further intent in its audit trail."""
+    """The same with two ``evenkeel run``, in ``make thorough`` also three: the paused one records no further intent in its audit trail."""
 
     def story(count: str, folder: Path) -> Result:
         with lease_setup(azurite, folder, SECONDS) as setup:
@@ -74,7 +75,7 @@ def test_daemon_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> No
             shut_down(setup)
         return result
 
-    for result in in_parallel(tmp_path, ["2", "3"], story):
+    for result in in_parallel(tmp_path, one_in(2, ["2", "3"]), story):
         print(result)
         assert result.takeover < SECONDS * TAKEOVER_SHARE
         assert (result.deletions, result.creations) == (6, 11)

@@ -238,6 +238,6 @@ def test_each_fleet_has_one_manager(seed: int) -> None:
 @pytest.mark.slow
 def test_many_histories_of_teams() -> None:
     """The same for more seeds, with ``make thorough`` for all."""
-    for seed in one_in(5, range(10, 60)):
+    for seed in one_in(17, range(10, 60)):
         teams = Teams(seed, faults=0.1 * (seed % 3))
         run_in_time_of(teams.clock, live(teams))

@@ -150,7 +150,7 @@ def test_crash_between_installations(when: When, lag: float) -> None:
 
 
 PAIRS = [(one, two) for one in range(1, 7) for two in (range(1, 7) if one % 2 else range(6, 0, -1))]
-"""Any two of six mutations, in an order in which every fourth pair is another kind of pair."""
+"""Any two of six mutations, in an order in which every eleventh pair is another kind of pair."""
 
 
 @pytest.mark.slow
@@ -164,7 +164,7 @@ def test_two_crashes_in_a_row(
 
     ``make test`` tries every fourth pair, with different pairs for lists that lag.
     """
-    for one, two in one_in(4, PAIRS, int(lag > 0)):
+    for one, two in one_in(11, PAIRS, int(lag > 0)):
         start = (
             converged_provider(web(before), list_lag=lag) if before else a_provider(list_lag=lag)
         )

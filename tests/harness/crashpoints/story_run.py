@@ -206,6 +206,10 @@ def _is_shared(kind: Kind) -> bool:
 @contextmanager
 def _frozen_heap() -> Iterator[None]:
     """Exclude existing objects from garbage collection, which would copy their memory in each forked process."""
+    if gc.get_freeze_count():
+        # pytest has done that, and unfreezing would slow down all later tests.
+        yield
+        return
     gc.collect()
     gc.freeze()
     try:

@@ -83,8 +83,8 @@ def test_all_kinds_of_crash_points(lock_mode: LockMode) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("group", range(GROUPS))
 def test_crashes_in_all_stories(group: int) -> None:
-    """Some crashes in every fourth story cause no error, alternating the lock mode; ``make thorough`` runs all stories and modes."""
-    slugs = one_in(4, SLUGS[group::GROUPS], group % 2)
+    """Some crashes in every tenth story cause no error, alternating the lock mode; ``make thorough`` runs all stories and modes."""
+    slugs = one_in(10, SLUGS[group::GROUPS], group % 2)
     results = [
         one
         for number, slug in enumerate(slugs)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 
 from controller.core.desired.accepted_specs import FreezeReason
@@ -56,17 +58,25 @@ def test_guards_act_during_a_pass(guard: str) -> None:
     check(DURING_PASS[guard], f"blocked: {guard}")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("guard", IN_RANDOM_RUNS)
-def test_guards_act_in_random_runs(guard: str) -> None:
-    """Every guard blocks a change in the random run in which it last did, or in one of the first seeds."""
+@pytest.mark.slow(seconds=10)
+def test_guards_act_in_random_runs() -> None:
+    """Every guard blocks a change in a random run: in one in which a guard last did, or in one of the first seeds."""
+    seen: Counter[str] = Counter()
+    for guard in IN_RANDOM_RUNS:
+        seen = run_until_blocked(guard, seen)
+    assert [guard for guard in IN_RANDOM_RUNS if not seen[f"blocked: {guard}"]] == []
+
+
+def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
+    """Add the events of further runs until a guard has blocked a change."""
     bug, known = IN_RANDOM_RUNS[guard]
     for seed in (known, *range(OTHERS)):
+        if seen[f"blocked: {guard}"]:
+            break
         result = simulate(seed, BUGS[bug].search.apply(draw(seed, plain=True)), BUGS[bug].script)
         assert result.ok, failure_report(result)
-        if result.record.sometimes[f"blocked: {guard}"]:
-            return
-    pytest.fail(f"{guard} blocks nothing in {OTHERS + 1} runs")
+        seen += result.record.sometimes
+    return seen
 
 
 def test_every_guard_has_a_scenario() -> None:

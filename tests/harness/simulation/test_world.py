@@ -31,7 +31,7 @@ from tests.harness.source_files import ROOT
 from tests.harness.thorough import one_in
 
 FAST = range(4)
-CHUNKS = one_in(4, range(0, 160, 10))
+CHUNKS = one_in(16, range(4, 164, 10))
 _SEEDS_IN_A_CHUNK = 10
 
 

@@ -1,6 +1,7 @@
 """Every story with a crash before and after each change. A new process without memory continues.
 
-``make test`` tries some of the crashes, ``make thorough`` all. Lists lag by 20 seconds in one of two ways: new VMs
+``make test`` tries some of the crashes, with one kind of lag for each story, ``make thorough`` all.
+Lists lag by 20 seconds in one of two ways: new VMs
 are missing and deleted ones are still shown, or the whole list is old. There must be no VM too many and no deletion
 too many, and the story must end as usual.
 """
@@ -42,14 +43,14 @@ def errors_with_crashes(story: Story, options: RunOptions, first: int) -> dict[s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(2, ALL_STORIES), ids=lambda story: story.slug)
 def test_every_crash_on_lagging_lists(story: Story) -> None:
     """A crash at any change while lists lag has no effect on the result; ``make test`` tries every twelfth."""
     assert errors_with_crashes(story, RunOptions(list_lag=LAG), 0) == {}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(2, ALL_STORIES, 1), ids=lambda story: story.slug)
 def test_every_crash_on_old_lists(story: Story) -> None:
     """A crash at any change with outdated lists has no effect on the result; ``make test`` tries every twelfth."""
     assert errors_with_crashes(story, RunOptions(stale_seconds=LAG), 6) == {}

@@ -13,8 +13,8 @@ from tests.harness.stories.story_run import RunOptions, Story, run_story
 from tests.harness.thorough import one_in
 
 FEW = range(1)
-MANY = one_in(32, range(1, 100))
-STALE = one_in(3, range(200, 210))
+MANY = one_in(99, range(1, 100))
+STALE = one_in(10, range(200, 210), 6)
 
 
 @pytest.mark.parametrize("seed", FEW)
@@ -27,7 +27,7 @@ def test_few_shuffles(story: Story, seed: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
 def test_many_shuffles(story: Story) -> None:
-    """A story ends as expected with a few more seeds, and with 99 in ``make thorough``."""
+    """A story ends as expected with one more seed, and with 99 in ``make thorough``."""
     errors = {
         seed: run_story(story, RunOptions(seed, shuffled=True)).errors(story) for seed in MANY
     }
