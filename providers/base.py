@@ -69,6 +69,7 @@ __all__ = [
     "ProvisioningState",
     "Quota",
     "ScaleSet",
+    "ScaleSetLister",
     "ScaleSetRef",
     "ScaleSetRequest",
     "ScaleSetSnapshot",
@@ -471,6 +472,15 @@ class ProtectionReader(Protocol):
         self, ref: ScaleSetRef, names: Sequence[str]
     ) -> frozenset[str] | None:
         """Return which of these instances the cloud protects from scale-in; None without the permission to read that."""
+        ...
+
+
+@runtime_checkable
+class ScaleSetLister(Protocol):
+    """A provider that can list the scale sets of a subscription. Providers need not have this method."""
+
+    async def scale_sets(self, subscription: str) -> Mapping[ScaleSetRef, Mapping[str, str]]:
+        """Return the tags of each scale set that the identity may read."""
         ...
 
 

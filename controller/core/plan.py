@@ -14,6 +14,7 @@ from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
+from controller.core.desired import without_spec
 from controller.core.members import (
     adoption,
     drift,
@@ -45,7 +46,11 @@ if TYPE_CHECKING:
 def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Plan:
     """Decide what to change in one fleet, with a reason for each step. Never raises for a valid spec."""
     context = serving.with_extensions(build_context(fleet, observed, memory, now))
-    obstacle = _unsupported(context) or takeover.block(fleet, observed, now)
+    obstacle = (
+        _unsupported(context)
+        or takeover.block(fleet, observed, now)
+        or without_spec.block(fleet, observed)
+    )
     if obstacle:
         return _finish(context, PlanDraft(blocked=[obstacle]))
     draft = PlanDraft()

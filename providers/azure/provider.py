@@ -14,6 +14,7 @@ from providers.azure.http.pipeline import Connection
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
 from providers.azure.reading import Reader
+from providers.azure.scale_set_list import list_scale_sets
 from providers.azure.writing import Writer
 from providers.base import PowerOperation, ScaleSetSnapshot, SingleDelete, TagChange
 from providers.errors import NotFound
@@ -101,6 +102,10 @@ class AzureProvider:
     ) -> frozenset[str] | None:
         """Read Azure's instance protection, one request for each instance."""
         return await Reader(self._connection(), ref).protected(names)
+
+    async def scale_sets(self, subscription: str) -> Mapping[ScaleSetRef, Mapping[str, str]]:
+        """List the scale sets of a subscription with their tags."""
+        return await list_scale_sets(self._connection(), subscription)
 
     async def catalog(
         self, subscription: str, location: str, network: NetworkQuestion | None = None

@@ -43,6 +43,7 @@ from controller.web.allowed_hosts import AllowedHosts
 from controller.web.metrics import Metrics, MetricsSnapshot
 from controller.web.routes import ServerContext, routes_of
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
+from providers.base import ScaleSetLister
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -173,7 +174,7 @@ class _Run:
         return self._code(completed=completed)
 
     def _settings(self) -> ServiceSettings:
-        request = self.request
+        request, provider = self.request, self.composition.provider
         return ServiceSettings(
             resync_seconds=request.resync_seconds,
             actor=actor_of("evenkeel run", os.environ),
@@ -183,6 +184,7 @@ class _Run:
             # Daemons that start together must not make their passes at the same times.
             seed=os.getpid(),
             workers=WORKERS,
+            lister=provider if isinstance(provider, ScaleSetLister) else None,
             # The file of a simulated region has one process at a time.
             controller=this_controller(self.lease) if self._is_azure else None,
         )

@@ -170,6 +170,7 @@ class Observed:
         orphans: Resources that deleted VMs may have left behind; None if they were not searched for.
         clock_since: As in ``Memory``.
         others: The removals of other fleets. They are read only if this one is to lose VMs.
+        same_name: Scale sets of fleets with this name that no spec names. A daemon reads them before it creates one.
     """
 
     observed_at: datetime
@@ -184,6 +185,7 @@ class Observed:
     orphans: tuple[OrphanedResource, ...] | None = None
     clock_since: datetime | None = None
     others: tuple[Removal, ...] = ()
+    same_name: tuple[str, ...] = ()
 
     @property
     def owned(self) -> tuple[Member, ...]:

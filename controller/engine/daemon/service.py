@@ -23,8 +23,10 @@ from controller.engine.daemon.worker import Dependencies
 from controller.engine.gate.read_budget import ReadBudgets
 from controller.engine.gate.retry_after import RetryAfterMiddleware, RetryAfterTimes
 from controller.engine.gate.slow_start import SlowStarts
+from controller.engine.gate.subscription_search import SubscriptionSearch
 from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.system.library_errors import reported_errors
+from providers.errors import ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -41,9 +43,13 @@ if TYPE_CHECKING:
     from controller.engine.system.systemd import Notifier
     from controller.sources.base import SpecSource
     from controller.spec.values import Controller
+    from providers.base import ScaleSetLister
 
 MAX_SHUTDOWN_SECONDS = 20.0
 """The longest clean shutdown. Kubernetes allows 30 seconds, systemd 90."""
+
+FIRST_SEARCH_SECONDS, SEARCH_SECONDS = 60.0, 3600.0
+"""When subscriptions are searched for fleets without a spec: after the specs have been read, and from then on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +59,8 @@ class ServiceSettings:
     ``resync_seconds`` is how often an idle fleet is observed, unless there are too many. ``actor`` is named in
     the audit trail, whose file is ``audit``. ``tokens`` are approvals given at the start. ``seed`` is that of
     the jitter. ``controller`` is recorded on the scale sets; None records nothing and ignores other controllers.
-    The status page and the probes expect a heartbeat every two seconds.
+    The status page and the probes expect a heartbeat every two seconds. With a ``lister``, subscriptions are searched
+    for fleets that no spec names.
     """
 
     resync_seconds: float
@@ -65,6 +72,7 @@ class ServiceSettings:
     workers: int = 8
     heartbeat_seconds: float = HEARTBEAT_SECONDS
     controller: Controller | None = None
+    lister: ScaleSetLister | None = None
 
 
 class Service:
@@ -117,6 +125,16 @@ class Service:
         self._summary: tuple[StateSnapshot | None, str] = (None, "")
         self._reloading = False
         self._watcher: SpecWatcher | None = None
+        self._search = (
+            None
+            if settings.lister is None
+            else SubscriptionSearch(
+                settings.lister,
+                clock,
+                lambda: {one.key for one in self.store.view().fleets},
+                settings.controller,
+            )
+        )
         self.daemon = Daemon(
             self._dependencies(),
             self._gate,
@@ -141,11 +159,16 @@ class Service:
         self._log.line("started", version=version_of_this(), dry_run=self._settings.dry_run)
         self._notifier.ready("reading specs")
         stopping = asyncio.create_task(self._announce_stop(stop))
+        searching = (
+            asyncio.create_task(self._log_without_spec(self._search)) if self._search else None
+        )
         try:
             with reported_errors(self._library_failed):
                 clean = await self.daemon.run(self._watcher, stop)
         finally:
             stopping.cancel()
+            if searching is not None:
+                searching.cancel()
             self._trail.close()
             self._log.audit(self._trail)
         for fleet, why in self.daemon.kept_records.items():
@@ -217,6 +240,7 @@ class Service:
                 clock,
                 self._sourced_fleets,
                 limited=lambda provider, key: RetryAfterMiddleware(provider, retry_after, key),
+                same_name=self._search.same_name if self._search else None,
             ),
             controller=settings.controller,
             descends=self._descends,
@@ -252,6 +276,17 @@ class Service:
 
     def _trail_problem(self) -> str | None:
         return None if self._settings.dry_run else self._trail.problem() or None
+
+    async def _log_without_spec(self, search: SubscriptionSearch) -> None:
+        """Log the fleets that no spec names, in the subscriptions of all specs."""
+        await self._composition.monotonic_clock.sleep(FIRST_SEARCH_SECONDS)
+        while True:
+            for name in sorted({one.fleet.ref.subscription for one in self._sourced_fleets()}):
+                try:
+                    self._log.without_spec(name, await search.fleets(name))
+                except ProviderError as error:
+                    self._log.without_spec(name, {}, problem=error.code)
+            await self._composition.monotonic_clock.sleep(SEARCH_SECONDS)
 
     async def _announce_stop(self, stop: asyncio.Event) -> None:
         await stop.wait()

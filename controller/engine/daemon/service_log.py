@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
     from controller.engine.audit.trail import Trail
@@ -29,6 +29,7 @@ class ServiceLog:
         self._watcher: tuple[tuple[str, ...], tuple[Diagnostic, ...]] = ((), ())
         self._problem: str | None = None
         self._ignored = ""
+        self._without_spec: dict[str, list[str]] = {}
 
     def line(self, event: str, *, warning: bool = False, **facts: object) -> None:
         """Write one line."""
@@ -59,6 +60,22 @@ class ServiceLog:
         for place, message in _spec_errors(diagnostics).items():
             if place not in known:
                 self.line("spec", warning=True, place=place, mistake=message)
+
+    def without_spec(self, subscription: str, fleets: Mapping[str, str], problem: str = "") -> None:
+        """Log new fleets that no spec names, or why a subscription could not be searched for them."""
+        found = [
+            f"fleet {name} exists in scale set {key}, but no spec of this daemon names it; its VMs are not changed"
+            for key, name in sorted(fleets.items())
+        ]
+        if problem:
+            found.append(
+                f"the scale sets of subscription {subscription} cannot be listed ({problem}), so fleets without a spec are "
+                "not found"
+            )
+        for sentence in found:
+            if sentence not in self._without_spec.get(subscription, ()):
+                self.line("intake", warning=True, trouble=sentence)
+        self._without_spec[subscription] = found
 
     def health(self, problem: str | None) -> None:
         """Log when changes are stopped by a problem, and when it is resolved."""

@@ -19,7 +19,7 @@ from controller.core.schedule import backoff_seconds
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
     from datetime import datetime
 
     from controller.core.model.observed import Observed
@@ -76,13 +76,15 @@ class _Counted:
 class OtherFleets:
     """All fleets of this process. ``fleets`` returns their present specs.
 
-    ``limited`` returns the provider for reading the fleet with a key, which respects its ``Retry-After`` times.
+    ``limited`` returns the provider for reading the fleet with a key, which respects its ``Retry-After`` times. ``same_name``
+    finds equally named fleets without a spec; commands do not search, because they often get only some of the specs.
     """
 
     provider: Provider
     clock: Clock
     fleets: Callable[[], Iterable[SourcedFleet]]
     limited: Callable[[Provider, str], Provider] = lambda provider, _: provider
+    same_name: Callable[[Fleet], Awaitable[tuple[str, ...]]] | None = None
     _seen: dict[str, Observed] = field(default_factory=dict)
     _unreadable: dict[str, _Unreadable] = field(default_factory=dict)
     _counted: dict[str, _Counted] = field(default_factory=dict)

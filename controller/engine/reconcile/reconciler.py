@@ -163,6 +163,9 @@ async def _plan(
         if large_removal.is_requested(fleet, observed, planned):
             observed = replace(observed, others=await others.removals(fleet))
             planned = plan(fleet, observed, observation.memory, observed.observed_at)
+        if others.same_name is not None and planned.steps and not observed.exists:
+            observed = replace(observed, same_name=await others.same_name(fleet))
+            planned = plan(fleet, observed, observation.memory, observed.observed_at)
     # Reading every VM by name costs one request each, so it is done only if VMs are to be deleted now (decision
     # 0018). The plan is then made again from the start.
     if deletion_check.needs_fresh_observation(fleet, planned):

@@ -213,6 +213,7 @@ def _service_setup(
     speed: float,
     around: Callable[..., RecordingProvider] = RecordingProvider,
     counts: PassObserver | None = None,
+    **settings: Any,
 ) -> Iterator[ServiceSetup]:
     host, lines, notifier = FakeHost(), RecordedLog(), CountingNotifier({})
     replaced = Host(
@@ -235,7 +236,7 @@ def _service_setup(
         monotonic_clock=host,
     )
     with locked_directory(directory / "state", this_process("run"), replaced) as state:
-        service = _service(place, state, (lines, notifier, counts))
+        service = _service(place, state, (lines, notifier, counts), **settings)
         yield ServiceSetup(directory, host, provider, service, lines, notifier)
 
 
@@ -243,13 +244,16 @@ def _service(
     place: Composition,
     state: StateDirectory,
     observers: tuple[RecordedLog, CountingNotifier, PassObserver | None],
+    **settings: Any,
 ) -> Service:
     lines, notifier, counts = observers
     return Service(
         place,
         lambda _: NoLease(),
         state,
-        ServiceSettings(resync_seconds=60.0, actor="test", audit=state.path / "audit.jsonl"),
+        ServiceSettings(
+            resync_seconds=60.0, actor="test", audit=state.path / "audit.jsonl", **settings
+        ),
         log=lines,  # type: ignore[arg-type]  # same methods as PassLog
         notifier=notifier,
         counts=counts,

@@ -92,6 +92,7 @@ def all_requests() -> list[SentRequest]:
         provider.put_group(REF, ZONAL, etag='"7"'),
         provider.create(REF, a_request()),
         provider.observe(REF),
+        provider.scale_sets(SUBSCRIPTION),
         provider.observe(REF, ["web-000001"]),
         provider.catalog(SUBSCRIPTION, "westeurope", _network()),
         provider.delete(REF, ["web-000001"]),
@@ -123,7 +124,7 @@ def _accept_all(arm: Any) -> Any:
         last = sent.path.rpartition("/")[2]
         if last in pages:
             return Reply(200, pages[last])
-        if last == "resources":
+        if last in {"resources", "virtualMachineScaleSets"}:
             return Reply(200, {"value": []})
         if last == "default" or "/disks/" in sent.path:
             return Reply(200, {"id": sent.path})

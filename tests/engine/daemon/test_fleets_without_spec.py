@@ -1,0 +1,68 @@
+"""A daemon without its state finds existing fleets by the tags of the scale sets in their subscription."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+import yaml
+
+from controller.core.model import manager, tags
+from providers.base import ScaleSetRef
+from tests.engine.daemon.service_setup import ServiceSetup, run_service
+from tests.harness.builders import NOW, SUBSCRIPTION
+from tests.harness.fakes.daemon_process import write_spec
+from tests.harness.fakes.fake_arm import Reply, an_error, azure_setup
+
+FORMER = ScaleSetRef(SUBSCRIPTION, "old-rg", "web", "westeurope")
+OTHER_TEAM = manager.ManagerRecord("other", "host", "", "", NOW, NOW + timedelta(hours=9))
+
+
+def listed(**more: str) -> Reply:
+    """Azure's list with the scale set of an earlier fleet ``web``. Azure writes the resource group in upper case."""
+    own = {tags.OWNER: tags.owner_mark(FORMER), tags.FLEET: "web", **more}
+    row = {"id": FORMER.id.replace("old-rg", "OLD-RG"), "name": "web", "tags": own}
+    return Reply(200, {"value": [row]})
+
+
+def test_moved_fleet_waits_for_approval(tmp_path: Path) -> None:
+    """A spec with the name of a fleet in another resource group creates nothing until it has the token."""
+
+    async def script(setup: ServiceSetup) -> None:
+        await setup.host.sleep(90)
+        assert setup.provider.writes == []
+        events = " ".join(str(one) for one in setup.events("web"))
+        token = re.findall(r"evenkeel/approve: (\w+)", events)[0]
+        file = tmp_path / "specs" / "web.yaml"
+        spec = yaml.safe_load(file.read_text())  # noqa: TID251 -- the test has written this file
+        spec["metadata"]["annotations"] = {"evenkeel/approve": token}
+        file.write_text(yaml.safe_dump(spec))
+        setup.service.rescan()
+        await setup.until(lambda: setup.converged("web"), within=600)
+
+    write_spec(tmp_path / "specs", "web", 1)
+    run_service(tmp_path, script, lister=azure_setup(lambda _: listed()).provider)
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_created", "logged"),
+    [
+        (listed(**{tags.FLEET: "shop"}), True, "fleet shop exists"),
+        (listed(**{tags.MANAGER: manager.format_record(OTHER_TEAM)}), True, ""),
+        (listed(**{tags.OWNER: "copied"}), True, ""),
+        (listed(**{tags.TOMBSTONE: "marked"}), True, ""),
+        (an_error(403, "AuthorizationFailed"), True, "cannot be listed"),
+        (Reply(503), False, "cannot be listed"),
+    ],
+    ids=["other name", "other team", "copy", "deleted", "forbidden", "outage"],
+)
+def test_other_scale_sets(tmp_path: Path, reply: Reply, is_created: bool, logged: str) -> None:
+    """Other scale sets hold no new fleet, but an outage of their list does; fleets without a spec are logged."""
+    write_spec(tmp_path / "specs", "web", 1)
+    lister = azure_setup(lambda _: reply).provider
+    setup, _ = run_service(tmp_path, lambda setup: setup.host.sleep(70), lister=lister)
+    assert bool(setup.provider.writes) is is_created
+    lines = [one["trouble"] for one in setup.lines.named("intake")]
+    assert [logged in one for one in lines] == ([True] if logged else [])
