@@ -16,6 +16,7 @@ from controller.core.model.steps import Prevented
 from controller.core.report import next_observation
 from controller.core.safety import limits
 from controller.core.scale import batches
+from controller.engine.audit import trail_files
 from controller.engine.daemon import last_good_specs
 from controller.engine.reconcile import reconciler
 from controller.formats.views.remedies import FROZEN, PREVENTED
@@ -144,7 +145,9 @@ def test_size_limits_are_true() -> None:
         "configuration file, scenario": "256 KiB",
         "observation, saved plan, file of the simulated region": f"{documents // mebibyte} MiB",
         "accepted specs that the daemon has saved": f"{last_good_specs.MAX_BYTES // mebibyte // 1024} GiB",
-        "answer of Azure": f"{transport.MAX_ANSWER_BYTES // mebibyte} MiB",
+        "newest file of an audit trail": f"{trail_files.MAX_FILE_BYTES // mebibyte} MiB",
+        "line of an audit trail": f"{trail_files.MAX_RECORD_BYTES // mebibyte} MiB",
+        "answer of Azure, also when decompressed": f"{transport.MAX_ANSWER_BYTES // mebibyte} MiB",
         "answer of a daemon": f"{daemon_client.MAX_RESPONSE_BYTES // mebibyte} MiB",
     }
 
