@@ -60,6 +60,15 @@ class PoolChange:
     victims: tuple[Victim, ...] = ()
 
 
+@dataclass(frozen=True, slots=True)
+class _ScaleIn:
+    """The scale-in of a pool, with those of its inputs that can differ between rounds."""
+
+    others: Counter[str]
+    guards: tuple[DeletionGuard, ...]
+    change: PoolChange
+
+
 @dataclass(slots=True)
 class _Round:
     """One round, in which each pool is planned once.
@@ -74,6 +83,7 @@ class _Round:
         ranks: The ranks of VMs for a scale-in, which are the same in all rounds.
         changes: Pools that are already planned in this round.
         addresses: IP addresses used so far, by subnet.
+        scale_ins: The last scale-in of each pool in any round, by pool name.
     """
 
     context: PlanningContext
@@ -85,6 +95,7 @@ class _Round:
     ranks: dict[str, VictimRank]
     changes: list[PoolChange] = field(default_factory=list)
     addresses: Counter[str] = field(default_factory=Counter)
+    scale_ins: dict[str, _ScaleIn] = field(default_factory=dict)
 
     def others(self, pool: Pool) -> Counter[str]:
         """Return the VMs of all other pools by domain."""
@@ -143,8 +154,10 @@ def makes_room(
     # Other pools only decide where VMs are created, not whether.
     present = _present(context, others)
     current = _new_round(context, others, present, (), {})
-    growing = (pool for pool in context.fleet.pools if present[pool.name].total() < pool.replicas)
-    return any(_created([_change(current, pool)]) for pool in growing)
+    growing = [pool for pool in context.fleet.pools if present[pool.name].total() < pool.replicas]
+    # Placing the first VM is usually enough. If it has no room, one of the other priority may.
+    attempts = (replace(current, room=min(1, current.room)), current)
+    return any(_created([_change(attempt, pool)]) for attempt in attempts for pool in growing)
 
 
 def removed_early(context: PlanningContext, staying: Sequence[Member]) -> tuple[Member, ...]:
@@ -203,10 +216,12 @@ def _plan(
     shrinks = any(after[pool.name].total() > pool.replicas for pool in pools)
     guards = (*_guards(context, staying, missing), *more_guards) if shrinks else ()
     ranks: dict[str, VictimRank] = {}
+    scale_ins: dict[str, _ScaleIn] = {}
     changes: list[PoolChange] = []
     for _ in range(MAX_ROUNDS if len(pools) > 1 else 1):
         before = dict(after)
-        changes = _plan_pools(_new_round(context, staying, after, guards, ranks))
+        current = _new_round(context, staying, after, guards, ranks)
+        changes = _plan_pools(replace(current, scale_ins=scale_ins))
         # All others were planned with the result for the first pool already.
         if all(after[pool.name] == before[pool.name] for pool in pools[1:]):
             break
@@ -288,6 +303,16 @@ def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolCha
 
 
 def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
+    others, last = current.others(pool), current.scale_ins.get(pool.name)
+    if last is None or (last.others, last.guards) != (others, current.guards):
+        last = _ScaleIn(others, current.guards, _choose_victims(current, pool, units))
+        current.scale_ins[pool.name] = last
+    if last.change.chosen:
+        current.guards = last.change.chosen.guards
+    return last.change
+
+
+def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
     topology = for_scale_in(current.context.fleet, current.context.topology, current.staying)
     context = replace(current.context, topology=topology)
     layout = context.layout(pool, current.staying, current.others(pool))
@@ -303,7 +328,6 @@ def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
         ranks=current.ranks,
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
-    current.guards = chosen.guards
     # New VMs of other pools are placed as if those that wait for them were already deleted.
     leaving = chosen.members
     if chosen.blocked:
