@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.cleanup.orphans import all_members_present
 from controller.core.context.planning_context import once_per_context
 from controller.core.model.snapshots import is_copy
 from controller.core.model.steps import Reason, Tag
@@ -40,6 +41,10 @@ def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
     tagged = [one for one in context.by_phase.staying if one.owned and SURPLUS in one.instance.tags]
     if not tagged:
         return
+    # A list that lacks VMs shows room that the pool does not have.
+    is_known = context.memory.all_known_below is not None
+    if not (is_known or all_members_present(context.fleet, context.observed)):
+        return
     too_many, ref = context.surplus(), context.fleet.ref
     why = "spec.replicas has room for it now"
     draft.steps += [
@@ -66,6 +71,9 @@ def surplus(context: PlanningContext) -> int:
         members = context.members_of(pool, context.by_phase.live)
         if len(members) <= pool.replicas:
             continue
+        # Evicted members take no place, but the scale-in of a pool to 0 deletes them, too.
+        if pool.replicas:
+            members = tuple(one for one in members if context.counts(one) or not one.owned)
         adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
         total += max(0, min(adopted, len(members) - pool.replicas))
     return total

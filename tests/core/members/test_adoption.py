@@ -14,7 +14,7 @@ from controller.core.model.steps import Blocked, Plan, Prevented, Reason, Tag
 from controller.core.plan import plan
 from controller.core.scale import batches
 from controller.spec.values import SizeChoice
-from providers.base import ProvisioningState
+from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import (
     D2AS,
     NOW,
@@ -213,3 +213,29 @@ def test_vm_of_another_fleet_counts_as_adopted() -> None:
     other = read_member(REF, an_instance(name="db-000003", tags=found))
     made = plan(a_fleet(1, adopt=("db-000003",)), observed([other]), Memory(), NOW)
     assert after_tags(other, made).adopted
+
+
+SURPLUS_TAGS = {tags.ADOPTED: "legacy-1", tags.SURPLUS: "true"}
+
+
+@pytest.mark.parametrize(("known_below", "steps"), [(None, 0), (4, 1)])
+def test_short_list_removes_no_surplus_tag(known_below: int | None, steps: int) -> None:
+    """A VM that is missing in the list makes room for an adopted one only if it is known to be deleted."""
+    adopted = a_member(2, "2", name="legacy-1", tags=SURPLUS_TAGS)
+    seen = observed([a_member(1, "1"), a_member(3, "3"), adopted])
+    assert len(plan(a_fleet(3), seen, Memory(all_known_below=known_below), NOW).steps) == steps
+
+
+@pytest.mark.parametrize(("replicas", "waits"), [(2, False), (0, True)])
+def test_evicted_adopted_vm_is_no_surplus(replicas: int, *, waits: bool) -> None:
+    """An adopted VM that was evicted makes a scale-in wait for approval only if that deletes it."""
+    adopted = a_member(
+        4,
+        name="legacy-1",
+        tags=SURPLUS_TAGS,
+        priority=Priority.SPOT,
+        power_state=PowerState.DEALLOCATED,
+    )
+    seen = observed([*members_in({"1": 1, "2": 1, "3": 1}), adopted])
+    made = plan(a_fleet(replicas), seen, Memory(), NOW)
+    assert (made.awaits_approval, adopted.name in made.victims) == (waits, waits)
