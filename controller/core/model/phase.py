@@ -186,6 +186,9 @@ def _is_hung(instance: Instance, now: datetime) -> bool:
 
 
 def _is_long_kept(instance: Instance, now: datetime) -> bool:
+    if instance.power_state is PowerState.CREATING:
+        # It has never started. A lock or a limit may have kept it.
+        return False
     created = instance.created_at
     return created is not None and now - created > MAX_DOUBTFUL_CREATION_AGE
 

@@ -238,3 +238,13 @@ def test_long_kept_vm_is_no_failed_creation(
         failure=Failure("InternalOperationError", "", at=created) if state is FAILED else None,
     )
     assert (classify(found, NOW) in FAILED_OR_EVICTED) is is_replaced
+
+
+def test_vm_that_never_started_stays_hung() -> None:
+    """A hanging creation that a lock kept for weeks is still hung if its power state shows that it never started."""
+    found = an_instance(
+        provisioning_state=ProvisioningState.CREATING,
+        power_state=PowerState.CREATING,
+        created_at=NOW - 20 * DAY,
+    )
+    assert classify(found, NOW) is Phase.HUNG
