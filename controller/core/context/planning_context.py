@@ -185,7 +185,7 @@ def build_context(
     return PlanningContext(
         fleet=fleet,
         observed=observed,
-        memory=unavailable_offerings.learn_from_failures(memory, observed, now),
+        memory=unavailable_offerings.in_effect(memory, observed, now),
         now=now,
         open_serials=window,
         blockers=deletion_blockers.find_deletion_blockers(

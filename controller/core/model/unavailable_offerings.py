@@ -47,7 +47,8 @@ _LETTERS = {
     AllocationFailure.QUOTA: "Q",
     AllocationFailure.OTHER: "X",
 }
-_REFUSALS = {letter: refusal for refusal, letter in _LETTERS.items()}
+_EVICTED, _EVICTED_LETTER = "Evicted", "E"
+_CODES = {letter: one.value for one, letter in _LETTERS.items()} | {_EVICTED_LETTER: _EVICTED}
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,12 +192,28 @@ def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) 
 
 
 def learn_from_failures(memory: Memory, observed: Observed, now: datetime) -> Memory:
-    """Add the failures that VMs show, and remove half-open ones if a VM of that size has started since."""
+    """Add the failures that VMs show, and remove half-open ones if a VM of that size has started since.
+
+    Evictions stay: if that VM is evicted early, too, it is the next failure in a row.
+    """
     known = remember(memory, (), now)
     for member in observed.owned:
         failed = _failed_creation(member, now)
         if failed is not None:
             known = learn(known, failed, now)
+    if not known.half_open:
+        return known
+    half_open = tuple(
+        one
+        for one in known.half_open
+        if one.code == _EVICTED or not _is_available_again(one, observed)
+    )
+    return replace(known, half_open=half_open)
+
+
+def in_effect(memory: Memory, observed: Observed, now: datetime) -> Memory:
+    """Return the memory with the failures that restrict a plan: without evictions after which a new VM runs."""
+    known = learn_from_failures(memory, observed, now)
     if not known.half_open:
         return known
     half_open = tuple(one for one in known.half_open if not _is_available_again(one, observed))
@@ -216,7 +233,7 @@ def _failed_creation(member: Member, now: datetime) -> FailedCreation | None:
     elif phase is Phase.HUNG and created:
         code, failed_at = "ProvisioningTimedOut", created + CREATION_TIMEOUT
     elif phase is Phase.EVICTED and created and now - created <= EARLY_EVICTION:
-        code, failed_at = "Evicted", now
+        code, failed_at = _EVICTED, now
     if not code:
         return None
     return FailedCreation(
@@ -382,7 +399,7 @@ def encode(memory: Memory) -> str:
 
 def _format_refusal(one: UnavailableOffering) -> str:
     failures = str(one.failures) if one.failures > 1 else ""
-    letter = _LETTERS[allocation_failure(one.code)]
+    letter = _EVICTED_LETTER if one.code == _EVICTED else _LETTERS[allocation_failure(one.code)]
     return letter + failures + ("+" if one.includes_larger else "")
 
 
@@ -414,7 +431,7 @@ def _decode_one(piece: str) -> UnavailableOffering | None:
         size=size if size.lower().startswith("basic_") else f"Standard_{size}",
         priority=priorities[priority],
         until=until,
-        code=_REFUSALS.get(code[:1], AllocationFailure.OTHER).value,
+        code=_CODES.get(code[:1], AllocationFailure.OTHER.value),
         includes_larger=code.endswith("+"),
         failures=int(number) if (number := code[1:].rstrip("+")).isdecimal() else 1,
         template=template,

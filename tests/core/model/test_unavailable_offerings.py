@@ -26,6 +26,8 @@ from controller.core.model.unavailable_offerings import (
     remember,
     within,
 )
+from controller.core.plan import plan
+from controller.spec.values import Placement, Spot
 from providers.azure_errors import AllocationFailure
 from providers.base import (
     Catalog,
@@ -36,7 +38,7 @@ from providers.base import (
     ProvisioningState,
     SizeFacts,
 )
-from tests.harness.builders import D2S, NOW, a_member, observed
+from tests.harness.builders import D2S, NOW, a_fleet, a_member, observed
 
 SPOT, REGULAR = Priority.SPOT, Priority.REGULAR
 MINUTE, HOUR = timedelta(minutes=1), timedelta(hours=1)
@@ -436,3 +438,30 @@ def test_unknown_error_is_read() -> None:
     """A refusal with an error that only a later version knows counts as an unknown error."""
     (one,) = decode("1/D2s_v5/R/K/70000000", NOW)
     assert (one.code, one.size, one.priority) == ("Other", D2S, REGULAR)
+
+
+@pytest.mark.parametrize(
+    ("lifetimes", "delays"),
+    [([10] * 9, [0, 1, 2, 4, 8, 16, 32, 60, 60]), ([10, 10, 70, 10], [0, 1, 0, 0])],
+)
+def test_early_evictions_increase_the_delay(lifetimes: list[int], delays: list[int]) -> None:
+    """The delay grows until a Spot VM survives its first hour, also if each pass is made by a new process."""
+    tag, created, found = "", NOW, []
+    for minutes in lifetimes:
+        for age, power in ((2, PowerState.RUNNING), (minutes, PowerState.DEALLOCATED)):
+            now = created + age * MINUTE
+            seen = observed([a_member(1, priority=SPOT, power_state=power, created_at=created)])
+            memory = learn_from_failures(remember(Memory(), decode(tag, now), now), seen, now)
+            tag = encode(memory)
+        end = max((one.until for one in memory.unavailable), default=now)
+        found.append((end - now) // MINUTE)
+        created = end + MINUTE
+    assert found == delays
+
+
+def test_others_follow_a_running_spot_vm() -> None:
+    """An eviction that is remembered delays no creation once a new VM of that size runs."""
+    eviction = UnavailableOffering("1", D2S, SPOT, NOW - 3 * MINUTE, "Evicted", failures=3)
+    seen = observed([a_member(1, "1", priority=SPOT, created_at=NOW - 2 * MINUTE)])
+    fleet = replace(a_fleet(4, spot=Spot()), placement=Placement(zones=("1",)))
+    assert len(plan(fleet, seen, Memory(half_open=(eviction,)), NOW).creates) == 3
