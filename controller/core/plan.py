@@ -78,6 +78,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     replacement.delete_replaced(
         context, draft, staying, partial(plan_assembly.needed_approval, context)
     )
+    failed_instances.explain_lack_of_room(context, draft, staying)
     failed_instances.end_holds(context, draft)
     adoption.remove_surplus_tags(context, draft)
     pool_changes.tag_members(context, draft)

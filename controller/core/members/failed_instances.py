@@ -32,10 +32,12 @@ from controller.core.model.steps import Blocked, Delete, Prevented, Reason, Tag,
 from controller.core.model.tags import HOLD
 from controller.core.protection.locks import read_only_lock
 from controller.core.safety import limits
+from controller.core.scale import early_deletion, scaling
 from providers.base import PowerState, ProvisioningState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
+    from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -106,6 +108,37 @@ def remove(context: PlanningContext) -> FailedRemoval:
     )
 
 
+def explain_lack_of_room(
+    context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]
+) -> None:
+    """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
+    if not context.remains or not early_deletion.lacks_room(draft.blocked):
+        return
+    ends = dict(_ends_of_holds(context, draft))
+    held = [one for one in context.remains if one.name in ends]
+    if not held or not scaling.makes_room(context, staying, held):
+        return
+    advice = (
+        f"the deallocated VMs use this room and are held until {max(ends.values()):%Y-%m-%d %H:%M} UTC: "
+        "start them, or delete them with `az vm delete` if you do not need their disks"
+    )
+    draft.blocked = [
+        replace(one, detail=f"{one.detail}; {advice}") if early_deletion.lacks_room((one,)) else one
+        for one in draft.blocked
+    ]
+
+
+def _ends_of_holds(context: PlanningContext, draft: PlanDraft) -> Iterator[tuple[str, datetime]]:
+    """Yield the name of each deallocated VM that Evenkeel holds after this plan, and until when."""
+    for member in context.remains:
+        until = member.hold.until if member.hold else None
+        if _has_our_hold(member) and until and until > context.now:
+            yield member.name, until
+    for step in draft.steps:
+        if isinstance(step, Tag) and step.tags.get(HOLD):
+            yield step.instance, _end_of_new_hold(context.now)
+
+
 def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
     """End the holds of VMs that were started again, so that they get new ones if all are deallocated again.
 
@@ -165,9 +198,13 @@ def _has_our_hold(member: Member) -> bool:
     return member.hold is not None and member.hold.owner == _HOLDER
 
 
-def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]:
+def _end_of_new_hold(now: datetime) -> datetime:
     # Full hours, so that a plan that is made again a moment later is the same.
-    until = (context.now + HOLD_AFTER_SWITCH_OFF).replace(minute=0, second=0, microsecond=0)
+    return (now + HOLD_AFTER_SWITCH_OFF).replace(minute=0, second=0, microsecond=0)
+
+
+def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]:
+    until = _end_of_new_hold(context.now)
     value = f"owner={_HOLDER};until={until.isoformat()};reason=all VMs were deallocated at once"
     why = (
         f"all VMs of the fleet were deallocated at once, maybe by a person: it is kept until {until:%Y-%m-%d %H:%M} UTC, "
@@ -207,11 +244,7 @@ def _inferred_blocker(context: PlanningContext, failed_member: Member, room: int
     ):
         return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context), failed_member.name)
     if room <= 0 and not limits.overridden(guards, "maxDelete", now):
-        return Blocked(
-            Prevented.MAX_DELETE,
-            "limits.maxDelete is reached; the next pass continues",
-            failed_member.name,
-        )
+        return Blocked(Prevented.MAX_DELETE, limits.max_delete_words(guards), failed_member.name)
     return None
 
 

@@ -41,9 +41,6 @@ _NO_SUCCESSOR = DeletionBlocker(
 _NOT_APPROVED = DeletionBlocker(
     Prevented.APPROVAL, "it is kept because the deletion of surplus VMs is not approved"
 )
-_MAX_DELETE = DeletionBlocker(
-    Prevented.MAX_DELETE, "limits.maxDelete is reached; the next pass continues"
-)
 _WHY = {
     Reason.ASKED: "its replacement was requested",
     Reason.DRIFTED: "its template or size is outdated",
@@ -161,7 +158,10 @@ class _Rules:
             return _NO_SUCCESSOR
         if member.name in self.unapproved:
             return _NOT_APPROVED
-        return _MAX_DELETE if self._is_inferred(member) and self.inferred_left <= 0 else None
+        if self._is_inferred(member) and self.inferred_left <= 0:
+            words = limits.max_delete_words(self.context.fleet.limits)
+            return DeletionBlocker(Prevented.MAX_DELETE, words)
+        return None
 
     def delete(self, member: Member) -> None:
         """Take a deletion into account."""

@@ -41,6 +41,13 @@ def inferred_cap(limits: Limits, members: int) -> int:
     return max(1, members // 10) if limits.max_delete is None else limits.max_delete
 
 
+def max_delete_words(limits: Limits) -> str:
+    """Why ``maxDelete`` keeps a VM, and what ends that."""
+    if limits.max_delete == 0:
+        return "limits.maxDelete is 0; raise it, or delete the VM yourself"
+    return "limits.maxDelete is reached; the next pass continues"
+
+
 def overridden(limits: Limits, guard: str, now: datetime) -> bool:
     """Whether the spec overrides a guard at ``now``."""
     return any(one.guard == guard and one.until > now for one in limits.overrides)

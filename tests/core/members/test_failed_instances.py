@@ -324,9 +324,12 @@ def test_inferred_deletions_are_limited(limits: Limits, deleted: int) -> None:
     members = [a_member(n, **FAILED) for n in range(1, 6)]
     made = plan(a_fleet(5, limits=limits), observed(members), Memory(), NOW)
     assert len(made.victims) == deleted
-    waiting = [(Prevented.MAX_DELETE, "limits.maxDelete is reached; the next pass continues")] * (
-        5 - deleted
+    words = (
+        "is reached; the next pass continues"
+        if deleted
+        else "is 0; raise it, or delete the VM yourself"
     )
+    waiting = [(Prevented.MAX_DELETE, f"limits.maxDelete {words}")] * (5 - deleted)
     assert [(one.reason, one.detail) for one in made.blocked] == waiting
     victims = set(made.victims)
     assert {one.instance for one in made.blocked} == {member.name for member in members} - victims
@@ -380,3 +383,18 @@ def test_failed_deletion_is_not_replaced_twice(state: dict[str, Any], creates: i
     assert guard.check(a_fleet(3), seen, made, NOW) == ()
     assert (made.victims, len(made.creates)) == ((), creates)
     assert [one.reason for one in made.blocked] == [Prevented.STUCK]
+
+
+@pytest.mark.parametrize("hold", [None, Hold("evenkeel", "", LATER)])
+@pytest.mark.parametrize(("quota", "helps"), [(6, True), (0, False)])
+def test_held_vms_that_use_the_quota_are_named(
+    hold: Hold | None, quota: int, *, helps: bool
+) -> None:
+    """If VMs that were deallocated together use the quota of their replacements, the plan says what to do."""
+    members = [replace(a_member(n, str(n), **EVICTED), hold=hold) for n in (1, 2, 3)]
+    seen = observed(members, catalog=a_catalog({"lowPriorityCores": (quota, 6)}))
+    made = plan(a_fleet(3, spot=Spot()), seen, Memory(), NOW)
+    assert (made.victims, made.creates) == ((), ())
+    (detail,) = {one.detail for one in made.blocked if one.reason is Prevented.QUOTA}
+    end = LATER if hold else NOW + timedelta(days=1)
+    assert (f"until {end:%Y-%m-%d %H:%M} UTC: start them" in detail) is helps
