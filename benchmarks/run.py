@@ -37,6 +37,7 @@ WORKLOADS = {
     "plan 500 deletions in a fleet of 1,000 VMs": ("plan_500_deletions", 0.050),
     "plan a pass of a rollout in a fleet of 1,000 VMs": ("plan_rollout", 0.050),
     "plan the change from one pool of 500 VMs to another": ("plan_pool_change", 0.050),
+    "plan the same for 1,000 VMs in a full scale set": ("plan_full_pool_change", 0.050),
     "plan 10 fleets of 1,000 VMs without changes": ("plan_10000_vms", 2.5),
     "plan 1,000 fleets of 100 VMs without changes (512 MiB)": ("plan_1000_fleets", 5.0),
     "render the status page for 50 fleets of 100 VMs": ("render_50_fleets", 0.100),

@@ -89,14 +89,23 @@ def plan_rollout() -> Work:
 
 def plan_pool_change() -> Work:
     """Plan to replace a pool of 500 VMs by another one, half of which serves."""
-    fleet = a_fleet("web", 500)
+    return _pool_change(500, new=250)
+
+
+def plan_full_pool_change() -> Work:
+    """Plan to replace a pool of 1,000 VMs by another one, for which the scale set has no room."""
+    return _pool_change(1000, new=0)
+
+
+def _pool_change(replicas: int, new: int) -> Work:
+    fleet = a_fleet("web", replicas)
     (pool,) = fleet.pools
     fleet = replace(
         fleet, pools=(replace(pool, name="blue", replicas=0), replace(pool, name="green"))
     )
-    seen = observed_fleet(fleet, 750)
+    seen = observed_fleet(fleet, replicas + new)
     members = (
-        replace(one, pool="blue" if n < 500 else "green") for n, one in enumerate(seen.members)
+        replace(one, pool="blue" if n < replicas else "green") for n, one in enumerate(seen.members)
     )
     seen = replace(seen, members=tuple(members))
     return lambda: plan(fleet, seen, Memory(), NOW)
