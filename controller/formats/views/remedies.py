@@ -26,7 +26,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.SET_LIMIT: "split the fleet",
     Prevented.OVERSHOOT: "remove what keeps these VMs, such as a lock",
     Prevented.MELTDOWN: "find the common cause",
-    Prevented.MAX_DELETE: "wait; the next pass continues",
+    Prevented.MAX_DELETE: "wait for the next pass; if `maxDelete` is 0, raise it",
     Prevented.APPROVAL: "review the plan, then approve it",
     Prevented.NOT_OURS: "add the VM to `adopt`, or leave it unmanaged",
     Prevented.UNKNOWN_MEMBER: "add the VMs to `adopt`, or release them",
