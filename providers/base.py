@@ -263,6 +263,7 @@ class OrphanedResource:
         os_disk: Whether it is a disk with an operating system.
         deleted_with_nic: Whether it is an address that the cloud deletes together with the VM of its NIC.
         deleted_vm: The VM with which the cloud should have deleted it. Set by the controller, not by providers.
+        last_used_at: When a disk was last attached or detached; None if unknown, and for other kinds.
     """
 
     id: str
@@ -276,6 +277,7 @@ class OrphanedResource:
     os_disk: bool = False
     deleted_with_nic: bool = False
     deleted_vm: str | None = None
+    last_used_at: datetime | None = None
 
     @property
     def name(self) -> str:

@@ -70,6 +70,8 @@ class _Properties(msgspec.Struct, frozen=True, rename="camel"):
     disk_state: str = ""
     os_type: str | None = None
     delete_option: str = ""
+    # Unlike the others, this name begins with a capital letter.
+    last_used: datetime | None = msgspec.field(default=None, name="LastOwnershipUpdateTime")
     time_created: datetime | None = None
 
 
@@ -207,6 +209,7 @@ def _confirmed(kind: OrphanKind, found: _Resource, owner: _Owner | None) -> Orph
         owner_created_at=None if owner is None else owner.created_with_disk,
         os_disk=found.properties.os_type is not None,
         deleted_with_nic=found.properties.delete_option == "Delete",
+        last_used_at=in_utc(found.properties.last_used),
     )
 
 

@@ -77,8 +77,14 @@ def _updated(listed: OrphanedResource, fresh: OrphanedResource) -> OrphanedResou
     """The resource as it was read individually. If its mark or owner tag changed since it was listed, it is kept."""
     was_marked, is_marked = (tags.parse_orphan_mark(one.tags) for one in (listed, fresh))
     has_same_owner = listed.tags.get(tags.OWNER) == fresh.tags.get(tags.OWNER)
-    is_certain = has_same_owner and (is_marked or not was_marked)
+    is_certain = has_same_owner and (is_marked or not was_marked) and not _was_used_again(fresh)
     return replace(fresh, deleted_vm=listed.deleted_vm if is_certain else None)
+
+
+def _was_used_again(one: OrphanedResource) -> bool:
+    """Whether a disk was attached or detached after it was marked, so that somebody may need its data."""
+    mark = tags.parse_orphan_mark(one.tags)
+    return mark is not None and one.last_used_at is not None and one.last_used_at > mark.since
 
 
 def _with_vm_of_nic(
@@ -149,8 +155,8 @@ def recheck(fleet: Fleet, confirmed: ScaleSetSnapshot, step: Sweep, now: datetim
         return "the locks could not be read"
     if not one.confirmed or (one.owner_exists and not is_from_earlier_vm(one)):
         return f"{step.instance} exists"
-    if one.used_by is not None:
-        return f"{one.used_by} uses it"
+    if one.used_by is not None or _was_used_again(one):
+        return f"{one.used_by} uses it" if one.used_by else "it was used after it was marked"
     if since is None or now - since < DELETION_DELAY:
         return "it has not been marked for 30 minutes"
     return why_kept(confirmed.locks, one, now)

@@ -170,8 +170,9 @@ def _orphan_entry(orphan: OrphanedResource) -> dict[str, Json]:
         "osDisk": orphan.os_disk or None,
         "deletedWithNic": orphan.deleted_with_nic or None,
         "deletedVm": orphan.deleted_vm,
+        "lastUsedAt": time_text(orphan.last_used_at) if orphan.last_used_at else None,
     }
-    optional = ("osDisk", "deletedWithNic", "deletedVm")
+    optional = ("osDisk", "deletedWithNic", "deletedVm", "lastUsedAt")
     return {key: value for key, value in entry.items() if value is not None or key not in optional}
 
 

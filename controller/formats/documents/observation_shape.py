@@ -290,6 +290,7 @@ class OrphanShape(Shape):
     os_disk: bool = False
     deleted_with_nic: bool = False
     deleted_vm: str | None = None
+    last_used_at: Moment | None = None
 
     def value(self) -> OrphanedResource:
         """Return the controller's value."""

@@ -195,3 +195,9 @@ def test_failed_vms_use_the_limit_first() -> None:
     seen = observed_with(an_orphan(NIC, 600))
     made = planned(replace(seen, members=(shell, *seen.members[1:])))
     assert (made.victims, made.sweeps) == (("web-000005",), ())
+
+
+def test_use_after_the_plan_stops_the_deletion() -> None:
+    """A resource that was attached and detached between the plan and its deletion is kept."""
+    used = an_orphan(NIC, 600, last_used_at=NOW)
+    assert why_not_deleted(confirmed(used)) == "it was used after it was marked"

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
@@ -177,3 +179,26 @@ def test_complete_fleet_lists_no_orphans() -> None:
 def test_implied_header_has_one_name() -> None:
     """Emulator and provider use the same header for resources that a reference creates."""
     assert EMULATOR_HEADER == PROVIDER_HEADER
+
+
+@pytest.mark.parametrize(("minutes", "kept"), [(-1, 0), (5, 1)])
+def test_disk_that_was_attached_again_is_kept(minutes: int, kept: int) -> None:
+    """A disk that was detached after it was marked is kept and reported, although no pass saw it in use."""
+    cloud, memory = cloud_with_orphans()
+    reconcile(cloud, memory)
+    answer, detached = cloud.transport.answer, cloud.region.clock.now + timedelta(minutes=minutes)
+
+    def with_time(sent: SentRequest) -> Reply | Exception:
+        reply = answer(sent)
+        if sent.method == "GET" and sent.path.split("/")[-2] == "disks" and reply.status == 200:
+            body = json.loads(reply.content)
+            body["properties"]["LastOwnershipUpdateTime"] = detached.isoformat()
+            return Reply(body=body)
+        return reply
+
+    cloud.transport.answer = with_time
+    for _ in range(4):
+        cloud.advance(GRACE_SECONDS)
+        plan = reconcile(cloud)
+    assert ["/disks/" in one.id for one in cloud.region.orphans(REF)] == [True] * kept
+    assert sum("detached on purpose" in note for note in plan.notes) == kept
