@@ -59,8 +59,8 @@ class SimulatedWatcher:
 
     problem = ""
 
-    def __init__(self, cast: Controllers, on_hint: Callable[[], None]) -> None:
-        self._controllers = cast
+    def __init__(self, controllers: Controllers, on_hint: Callable[[], None]) -> None:
+        self._controllers = controllers
         self._on_hint = on_hint
 
     async def run(self) -> None:

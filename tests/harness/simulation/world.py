@@ -405,7 +405,6 @@ class World:
         await self._until(
             lambda: not any(reporting.readiness_at_rest(self.checker)), _REPORT_SECONDS
         )
-        self.region.world.run_due_events()
         self._report_all("I21", reporting.readiness_at_rest(self.checker))
         await self.controllers.stop()
         repairs.repair_vms(self)

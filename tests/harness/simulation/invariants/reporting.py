@@ -205,6 +205,7 @@ def generations_increase(before: ConditionHistory | None, after: ConditionHistor
 def readiness_at_rest(truth: GroundTruth) -> Iterator[str]:
     """I21: after convergence at least one daemon reports whether the fleet is ready, and none is wrong."""
     world = truth.world
+    world.region.world.run_due_events()
     for ref in world.refs:
         ready = truth.counts(ref) == (world.desired[ref.name].replicas,) * 2
         ready = ready and world.has_replicas(ref) and not truth.without_tags(ref)

@@ -71,7 +71,7 @@ def side_effects_approved(truth: GroundTruth, change: Change) -> None:
         adopts = pool in with_adopted and not is_requested
         is_side_effect = reason == "PoolRemoved" or (reason == "ScaleIn" and adopts)
         if is_side_effect and not truth.world.approved(intent.fleet):
-            truth.world.report("I9", f"{name} is deleted as {reason}, which nobody has approved")
+            truth.world.report("I9", f"{name} is deleted as {reason} without an approval")
 
 
 def approvals_work_once(truth: GroundTruth, change: Change, approved: set[str]) -> None:
