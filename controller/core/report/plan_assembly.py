@@ -22,7 +22,6 @@ from controller.core.model.steps import (
     Tag,
     requested_deletions,
 )
-from controller.core.model.tags import APPROVED
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.replace import marking, rollout
 from controller.core.report import notes, rollout_notes
@@ -105,9 +104,8 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             _set_tags(context),
             context.now,
             complete=not (draft.deleted or context.by_phase.deleting),
-            unfinished=approvals.is_unfinished(
-                context, approvals.parse(_set_tags(context).get(APPROVED))
-            ),
+            unfinished=approvals.is_unfinished(context, approvals.read_used(context)),
+            adopts=bool(context.adopting),
         ),
         scaled_in=large_removal.new_tag_value(
             context.observed, approval, context.now, deleted=_requested_deletions(draft)
@@ -120,7 +118,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
 def needed_approval(context: PlanningContext, draft: PlanDraft) -> Approval | None:
     """The approval that the deletions decided so far need, or those of VMs whose pool was removed."""
     fleet, explicit = context.fleet, len(draft.explicit)
-    used = approvals.parse(_set_tags(context).get(APPROVED))
+    used = approvals.read_used(context)
     return approvals.approval(
         fleet,
         explicit,

@@ -95,6 +95,13 @@ def parse(value: str | None) -> UsedApprovals:
     return UsedApprovals(int(count), tuple(filter(None, tokens.split(","))), parse_time(since))
 
 
+def read_used(context: PlanningContext) -> UsedApprovals:
+    """Return the approvals of the scale set. Adopting VMs ends the one in use, which was given without them."""
+    scale_set = context.observed.scale_set
+    used = parse(scale_set.tags.get(APPROVED) if scale_set else None)
+    return replace(used, since=None) if context.adopting else used
+
+
 def format_used(used: UsedApprovals) -> str:
     """Return the value of the tag ``evenkeel-approved``."""
     since = used.since.isoformat(timespec="seconds") if used.since else ""
@@ -218,15 +225,17 @@ def new_tag_value(
     *,
     complete: bool,
     unfinished: bool = False,
+    adopts: bool = False,
 ) -> str:
     """Return the new value of the tag ``evenkeel-approved``; empty if it stays as it is.
 
     ``complete``: no VM is to be deleted or being deleted. Then the approval in use ends, unless it is still needed or its
-    deletion is ``unfinished``, and a new one is not used up yet.
+    deletion is ``unfinished``, and a new one is not used up yet. It also ends if the plan ``adopts`` VMs.
     """
     used = parse(tags.get(APPROVED))
     is_given = needed is not None and needed.given
-    if complete and not is_given:
+    is_used_now = is_given and not complete
+    if (complete and not is_given) or (adopts and not is_used_now):
         return format_used(replace(used, since=None)) if used.since and not unfinished else ""
     if complete or needed is None or not is_given or needed.token == used.in_use(now):
         return ""

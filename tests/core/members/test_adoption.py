@@ -22,6 +22,7 @@ from tests.harness.builders import (
     a_fleet,
     a_member,
     a_pool,
+    a_scale_set,
     an_instance,
     members_in,
     observed,
@@ -239,3 +240,23 @@ def test_evicted_adopted_vm_is_no_surplus(replicas: int, *, waits: bool) -> None
     seen = observed([*members_in({"1": 1, "2": 1, "3": 1}), adopted])
     made = plan(a_fleet(replicas), seen, Memory(), NOW)
     assert (made.awaits_approval, adopted.name in made.victims) == (waits, waits)
+
+
+def test_second_adoption_needs_its_own_approval() -> None:
+    """The approval of one adoption covers no later one, although no pass has seen the end of its deletion."""
+    own, fleet = members_in({"1": 1, "2": 1, "3": 1}), a_fleet(3, adopt=("legacy-1",))
+    seen = observed([*own, UNMANAGED])
+    fleet = replace(fleet, approval=plan(fleet, seen, Memory(), NOW).approval.token)
+    first = plan(fleet, seen, Memory(), NOW)
+    left = [one for one in (*own, after_tags(UNMANAGED, first)) if one.name not in first.victims]
+
+    def plan_with(member: Member, approved: str) -> Plan:
+        scale_set = replace(a_scale_set(), tags={tags.APPROVED: approved})
+        later = replace(observed([*left, member]), scale_set=scale_set)
+        return plan(replace(fleet, adopt=("legacy-2",)), later, Memory(), NOW)
+
+    other = a_member(8, name="legacy-2", owned=False)
+    second = plan_with(other, first.approved)
+    third = plan_with(after_tags(other, second), second.approved or first.approved)
+    assert second.awaits_approval
+    assert third.approval == second.approval
