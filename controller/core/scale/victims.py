@@ -96,6 +96,10 @@ def choose(
         refused, after = _check(chosen, candidates, guards)
         if not refused:
             break
+        taken = refused.keys() | {one.name for one in chosen}
+        if substitutes := [one for one in candidates if one.name not in taken]:
+            reordered = _substitutable_last(selection, chosen, substitutes, after)
+            refused = _check(reordered, candidates, guards)[0] or refused
         kept |= refused
     return ChosenVictims(
         members=tuple(chosen),
@@ -169,6 +173,27 @@ def _check(
                 if blocker:
                     refused[member.name] = blocker
     return refused, after
+
+
+def _substitutable_last(
+    selection: VictimSelection,
+    chosen: Sequence[Member],
+    substitutes: Iterable[Member],
+    exhausted: Sequence[DeletionGuard],
+) -> list[Member]:
+    """Move the VMs to the end in whose place another VM of the same cell can be deleted.
+
+    The guards keep the last VMs, and keeping these does not change the spread.
+    """
+    spare = Counter(cell_of(selection.topology, one) for one in substitutes)
+    last: set[str] = set()
+    for member in reversed(chosen):
+        cell = cell_of(selection.topology, member)
+        is_for_spread = preference_of(selection, member).tier == Tier.SPREAD
+        if spare[cell] and is_for_spread and _first_blocker(exhausted, member):
+            spare[cell] -= 1
+            last.add(member.name)
+    return sorted(chosen, key=lambda one: one.name in last)
 
 
 def _first_blocker(guards: Iterable[DeletionGuard], member: Member) -> DeletionBlocker | None:

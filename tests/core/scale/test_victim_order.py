@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from itertools import product
 from typing import Any
 
 import pytest
@@ -309,3 +310,16 @@ def test_locked_in_fullest_zone() -> None:
     assert not {"web-000001", "web-000002", "web-000003", "web-000004"} & set(made.victims)
     assert sorted(made.spread.after.values()) == [0, 1, 4]
     assert (made.spread.skew_after, made.spread.reachable_skew) == (4, 4)
+
+
+def test_starting_vms_do_not_empty_a_zone() -> None:
+    """Whichever VMs are starting, a scale-in to three keeps one serving VM in each zone that has one."""
+    zones = ("1", "2", "3")
+    places = (*zones, *zones, "1")
+    for states in product((PowerState.RUNNING, PowerState.STARTING), repeat=len(places)):
+        members = [a_member(at + 1, zone, power_state=states[at]) for at, zone in enumerate(places)]
+        serving = [one for one in members if one.instance.power_state is PowerState.RUNNING]
+        if {one.instance.zone for one in serving} == set(zones):
+            made = shrunk(members, 3, placement=Placement(zones=zones))
+            left = sorted(str(one.instance.zone) for one in serving if one.name not in made.victims)
+            assert (tuple(left), len(made.victims)) == (zones, 4), states
