@@ -292,10 +292,10 @@ def _uses_arm(seed: int) -> bool:
     return rng.random() < _ARM_SHARE
 
 
-def _largest_fleet(seed: int) -> int | None:
+def _largest_fleet(seed: int, *, large: bool) -> int | None:
     """Draw the limit of a large fleet, with a generator of its own; None for most seeds."""
     rng = random.Random(f"large {seed}")
-    return rng.choice(_LARGE) if rng.random() < _LARGE_SHARE else None
+    return rng.choice(_LARGE) if rng.random() < _LARGE_SHARE or large else None
 
 
 def _has_extension(seed: int) -> bool:
@@ -316,11 +316,11 @@ def _draw_faults(rng: random.Random, which: Collection[Fault]) -> dict[Fault, fl
     return found
 
 
-def draw(seed: int, *, plain: bool = False, arm: bool = False) -> Options:
+def draw(seed: int, *, plain: bool = False, arm: bool = False, large: bool = False) -> Options:
     """Draw the options of a seed.
 
     ``plain``: the full fault phase and simple specs, for the search for planted bugs. ``arm``: the processes use the
-    Azure adapter, whatever the seed says.
+    Azure adapter, whatever the seed says. ``large``: fleets of up to 200 VMs, except with the adapter.
     """
     rng = random.Random(f"options {seed}")
     coordination = rng.choices(list(Coordination), weights=(6, 3, 2))[0]
@@ -365,6 +365,6 @@ def draw(seed: int, *, plain: bool = False, arm: bool = False) -> Options:
     if not plain:
         drawn = replace(drawn, traits=replace(drawn.traits, extension=_has_extension(seed)))
         # The emulated ARM would need minutes for a large fleet.
-        largest = None if arm else _largest_fleet(seed)
+        largest = None if arm else _largest_fleet(seed, large=large)
         drawn = replace(drawn, max_replicas=largest or drawn.max_replicas)
     return replace(drawn, second_team=True, fleets=2) if teams else drawn
