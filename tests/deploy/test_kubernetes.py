@@ -150,6 +150,6 @@ def test_settings_are_options(path: Path) -> None:
 
 
 def test_git_sync_can_use_ssh() -> None:
-    """git-sync runs as the user of its image, because ssh refuses to run as one that is not in /etc/passwd."""
+    """The git-sync sidecar runs as the user of its image, because ssh refuses to run as one that is not in /etc/passwd."""
     [sidecar] = [one for one in pod("git-sync")["containers"] if one["name"] == "git-sync"]
     assert (pod("git-sync")["securityContext"] | sidecar["securityContext"])["runAsUser"] == 65533

@@ -11,6 +11,7 @@ import yaml
 
 from controller.core.model import manager, tags
 from providers.base import ScaleSetRef
+from tests.deploy.yaml_files import documents
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
 from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.fakes.daemon_process import write_spec
@@ -36,7 +37,7 @@ def test_moved_fleet_waits_for_approval(tmp_path: Path) -> None:
         events = " ".join(str(one) for one in setup.events("web"))
         token = re.findall(r"evenkeel/approve: (\w+)", events)[0]
         file = tmp_path / "specs" / "web.yaml"
-        spec = yaml.safe_load(file.read_text())  # noqa: TID251 -- the test has written this file
+        [spec] = documents(file)
         spec["metadata"]["annotations"] = {"evenkeel/approve": token}
         file.write_text(yaml.safe_dump(spec))
         setup.service.rescan()

@@ -38,7 +38,7 @@ def provider_with_silent(path: str, clock: VirtualClock) -> AzureProvider:
     return AzureProvider(Endpoint(ARM), options, transports=lambda _endpoint: transport)
 
 
-def test_silence_ends_the_reads_of_a_large_fleet() -> None:
+def test_silence_ends_reads_of_large_fleet() -> None:
     """If Azure stops answering, reading 1,000 VMs by name fails after two timeouts, not after one for every sixteen VMs."""
     clock = VirtualClock(NOW)
     provider = provider_with_silent("/virtualMachines/", clock)
