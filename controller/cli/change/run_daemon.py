@@ -10,7 +10,7 @@ import signal
 import socket
 import sys
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO
 
 from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
 from controller.cli.output.daemon_text import DaemonDescriptions
@@ -98,8 +98,9 @@ def run(request: RunRequest) -> int:
             mutation_seconds=mutation_seconds(lease),
             speed=request.speed,
         ) as composition,
+        without_blocking(sys.stderr) as log_stream,
     ):
-        return composition.run(_Run(request, composition, state, lease).run())
+        return composition.run(_Run(request, composition, state, lease).run(log_stream))
 
 
 def raise_open_file_limit() -> None:
@@ -133,12 +134,12 @@ class _Run:
     received: signal.Signals | None = None
     _stop: asyncio.Event = field(default_factory=asyncio.Event)
 
-    async def run(self) -> int:
+    async def run(self, log_stream: TextIO) -> int:
         request, printer = self.request, self.request.printer
         log = PassLog(
             "json" if printer.log_format == "json" else "console",
             details=printer.verbose > 0,
-            stream=without_blocking(sys.stderr),
+            stream=log_stream,
         )
         service: Service
 

@@ -4,24 +4,29 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Callable
+
+import pytest
 
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.system.log_stream import without_blocking
 from tests.harness.builders import NOW
 
 
-def test_stopped_reader_gets_its_lines_later() -> None:
-    """More lines than a pipe holds do not block, and arrive whole and in order when the reader continues."""
-    reading, writing = os.pipe()
+@pytest.mark.parametrize("connect", [os.pipe, os.openpty])
+@pytest.mark.parametrize("is_blocking", [True, False])
+def test_stopped_reader_gets_its_lines_later(
+    connect: Callable[[], tuple[int, int]], is_blocking: bool
+) -> None:
+    """More lines than a pipe or terminal holds do not block, and arrive whole and in order when the reader continues."""
+    reading, writing = connect()
+    os.set_blocking(writing, is_blocking)
     with (
-        os.fdopen(reading, "rb", buffering=0) as reader,
+        os.fdopen(reading, "rb") as reader,
         os.fdopen(writing, "w", encoding="utf-8") as writer,
+        without_blocking(writer) as stream,
     ):
-        log = PassLog("json", stream=without_blocking(writer, wait_seconds=0))
+        log = PassLog("json", stream=stream)
         for number in range(20):
             log.line("early", NOW, number=number, text="word " * 1000)
-        received = b""
-        while b"late" not in received:
-            received += reader.read(2**20)
-            log.line("late", NOW)
-    assert [json.loads(one)["number"] for one in received.splitlines()[:20]] == list(range(20))
+        assert [json.loads(reader.readline())["number"] for _ in range(20)] == list(range(20))
