@@ -268,6 +268,7 @@ class Controller:
     ``is_lasting``: it is a daemon, and records that it manages the fleet. ``edited_at`` is when it last saw the spec
     change; None if it has not since its start. ``older_revisions`` are ancestors of the revision in use.
     ``is_converging``: it is a command that makes several passes, and records that until it ends.
+    ``read_at``: since when a daemon has had this spec, also before a restart if it has saved that time.
     """
 
     id: str
@@ -277,6 +278,7 @@ class Controller:
     edited_at: datetime | None = None
     older_revisions: frozenset[str] = frozenset()
     is_converging: bool = False
+    read_at: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -185,7 +185,7 @@ def _until_converged(
                 on_pass=_with_log(printer, note),
                 wrap_provider=wrap_provider,
             )
-            await end_command(fleets, found.reports, fenced.provider, fenced.clock, wrap_provider)
+            await end_command(fleets, found.reports, fenced.provider, wrap_provider)
             return found
 
         ended = leases.run(all_passes)

@@ -59,7 +59,8 @@ def accept(before: AcceptedSpecs, contents: SourceContents, now: datetime) -> Ac
     """
     checked = tuple(_check_source(before, one, contents.approvals, now) for one in contents.sources)
     known = {one.key: one for one in before.specs}
-    claims = gather_claims(checked, ClaimContext(known, contents.approvals, now, contents.empty))
+    context = ClaimContext(known, contents.approvals, now, contents.empty, contents.unapproved)
+    claims = gather_claims(checked, context)
     return AcceptedSpecs(
         specs=tuple(
             _accepted_spec(claims[key], known.get(key), before.source(claims[key].root), now)

@@ -152,12 +152,14 @@ class SourceContent:
 class SourceContents:
     """What all sources contain now, and the approval tokens that were given outside the specs.
 
-    ``empty`` are the keys of fleets that have neither VMs nor a scale set any more, as last observed.
+    ``empty`` are the keys of fleets that have neither VMs nor a scale set any more, as last observed. ``unapproved``
+    are those of new fleets whose creation waits for approval.
     """
 
     sources: tuple[SourceContent, ...]
     approvals: frozenset[str] = frozenset()
     empty: frozenset[str] = frozenset()
+    unapproved: frozenset[str] = frozenset()
 
 
 def key_of(fleet: Fleet) -> str:

@@ -66,12 +66,13 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class ClaimContext:
-    """The specs accepted before, by key, the approval tokens, the time, and the fleets without VMs and scale set."""
+    """The specs accepted before, by key, the approval tokens, the time, and the fleets as in ``SourceContents``."""
 
     known: Mapping[str, AcceptedSpec]
     approvals: frozenset[str]
     now: datetime
     empty: frozenset[str] = frozenset()
+    unapproved: frozenset[str] = frozenset()
 
 
 def gather_claims(
@@ -90,6 +91,10 @@ def gather_claims(
             for claim in _without_source(one, one.fleet, claim_context):
                 found[one.key].append(claim)
     claims = {key: _combined(several, known.get(key)) for key, several in found.items()}
+    # A fleet that was never created leaves nothing behind, so the correction of its spec is no move.
+    withdrawn = {key for key in claim_context.unapproved if key in claims and claims[key].missing}
+    claims = {key: one for key, one in claims.items() if key not in withdrawn}
+    known = {key: one for key, one in known.items() if key not in withdrawn}
     return _check_unique_names(_check_moved_names(claims, known, roots), known)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.desired.claims import is_approved
@@ -18,24 +19,41 @@ if TYPE_CHECKING:
     from providers.base import ScaleSetRef
 
 
+@dataclass(frozen=True, slots=True)
+class FoundFleet:
+    """A fleet that no spec names. ``is_managed_elsewhere``: it has the valid record of another controller."""
+
+    ref: ScaleSetRef
+    name: str
+    is_managed_elsewhere: bool
+
+
 def find(
     scale_sets: Mapping[ScaleSetRef, Mapping[str, str]],
     named: Collection[str],
     own: Controller | None,
     now: datetime,
-) -> dict[str, str]:
-    """Return the names of the fleets whose scale sets are not ``named``, by the id of the scale set in lower case.
-
-    Fleets that another controller manages, and those that are being deleted, are left out.
-    """
+) -> dict[str, FoundFleet]:
+    """Return the fleets whose scale sets are neither ``named`` nor being deleted, by the id of the scale set in lower case."""
     return {
-        ref.id.lower(): found.get(tags.FLEET, ref.name)
+        ref.id.lower(): FoundFleet(
+            ref, found.get(tags.FLEET, ref.name), _is_managed_elsewhere(found, own, now)
+        )
         for ref, found in scale_sets.items()
-        if ref.id.lower() not in named
-        and tags.is_owned(ref, found)
-        and tags.TOMBSTONE not in found
-        and not _is_managed_elsewhere(found, own, now)
+        if ref.id.lower() not in named and tags.is_owned(ref, found) and tags.TOMBSTONE not in found
     }
+
+
+def shares_template(fleet: Fleet, other: Observed) -> bool:
+    """Whether VMs of another fleet were created from a template of this spec.
+
+    The record of a crashed predecessor looks like that of another team, but teams rarely share subnet, image and keys.
+    """
+    return any(
+        tags.created_from(pool.template, member.fingerprint)
+        for pool in fleet.pools
+        for member in other.owned
+    )
 
 
 def block(fleet: Fleet, observed: Observed) -> Blocked | None:
@@ -44,8 +62,8 @@ def block(fleet: Fleet, observed: Observed) -> Blocked | None:
         return None
     former = observed.same_name[0]
     detail = (
-        f"a fleet {fleet.name} exists in scale set {former}, which no spec names. This spec would create a second fleet. "
-        "Name that scale set in the spec, give the new fleet another name, or approve it with "
+        f"a fleet {fleet.name} exists in scale set {former}, which no spec of this daemon names. If it is this fleet, "
+        "name that scale set in the spec. To create a second fleet, give it another name, or approve it with "
         f"`evenkeel/approve: {second_fleet_token(fleet, former)}`"
     )
     return Blocked(Prevented.APPROVAL, detail)

@@ -93,6 +93,8 @@ def new_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[st
         if not mine or record.until - now > VALID_FOR - RENEW_AFTER:
             return {}
         since = record.since
+    elif record is not None and same_spec and mine and own.is_shared:
+        since = record.since  # a handover does not make a spec newer
     new = ManagerRecord(own.id, own.host, spec_of(fleet), fleet.revision, since, now + VALID_FOR)
     return {MANAGER: format_record(new)}
 
@@ -118,18 +120,19 @@ def _is_own(record: ManagerRecord, own: Controller) -> bool:
     return record.controller == own.id and (own.is_lasting or record.is_command)
 
 
-def without_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, str] | None:
+def without_record(fleet: Fleet, found: Mapping[str, str]) -> dict[str, str] | None:
     """Return the tags after this controller has stopped; None if they stay the same.
 
     With shared leases, another process of the same controller may continue with an older copy of the specs. So the
-    record of a new spec stays until all copies are up to date.
+    record of a new spec is valid until all copies should be up to date. The tag stays even then, because it shows a
+    process that it has missed an edit.
     """
     own, record = fleet.controller, parse(found.get(MANAGER))
     if own is None or record is None or not _is_own(record, own):
         return None
     others = {name: value for name, value in found.items() if name != MANAGER}
     until = record.since + DELIVERY_TIME
-    if not own.is_shared or record.is_command or now >= until:
+    if not own.is_shared or record.is_command:
         return others
     tags = {**others, MANAGER: format_record(replace(record, until=until))}
     return tags if tags != dict(found) else None

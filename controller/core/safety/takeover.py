@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.manager import ManagerRecord
     from controller.core.model.observed import Observed
-    from controller.spec.values import Fleet
+    from controller.spec.values import Controller, Fleet
 
 
 def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
@@ -30,6 +30,12 @@ def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
     if record is None or may_change(fleet, record, now):
         return None
     own = fleet.controller
+    if own is not None and _has_missed_edit(own, record, now):
+        words = (
+            f"the process on {record.host} has used a newer spec since {_time(record.since)}. Update the specs on "
+            f"{own.host}, or approve this one with `evenkeel/approve: {_token(fleet, record)}`"
+        )
+        return Blocked(Prevented.OTHER_CONTROLLER, words)
     if own is not None and own.id == record.controller:
         words = (
             f"another process has used a different spec since {_time(record.since)}, and this one may be older. It is used if "
@@ -54,18 +60,32 @@ def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
 def may_change(fleet: Fleet, record: ManagerRecord, now: datetime) -> bool:
     """Whether a controller may change a fleet for which it finds this record."""
     own = fleet.controller
-    if own is None or not record.is_valid(now) or record.spec == manager.spec_of(fleet):
+    if own is None or record.spec == manager.spec_of(fleet):
         return True
     is_newer = record.revision in own.older_revisions or (
         own.edited_at is not None and own.edited_at > record.since
     )
     if is_newer or _token(fleet, record) in (fleet.approval or "").split():
         return True
+    if _has_missed_edit(own, record, now):
+        return False
+    if not record.is_valid(now):
+        return True
     # Only one process at a time has the lock or lease. With leases, the next one may have an older copy of the specs.
     is_same = own.id == record.controller
     return is_same and (
         not own.is_shared or record.is_command or now >= record.since + DELIVERY_TIME
     )
+
+
+def _has_missed_edit(own: Controller, record: ManagerRecord, now: datetime) -> bool:
+    """Whether a daemon with the same leases began to use its spec long after this process read another one.
+
+    That stays true when the record ends. Within the delivery time, either of them may have been late.
+    """
+    if not own.is_shared or own.id != record.controller or record.is_command:
+        return False
+    return own.read_at is not None and own.read_at + DELIVERY_TIME < record.since <= now
 
 
 def _token(fleet: Fleet, record: ManagerRecord) -> str:

@@ -135,11 +135,13 @@ class Daemon:
 
     def _note_edits(self, before: Mapping[str, AcceptedSpec]) -> None:
         """Note when specs were edited, which makes them newer than those of other controllers."""
+        now = self._deps.clock.now
         for key, one in self._specs.items():
             if key not in before or before[key].digest != one.digest:
                 # Only a source that this process has read before can show that a spec was edited just now.
-                now = self._deps.clock.now if one.root in self._read_sources else None
-                self._deps.store.update_fleet(key, changed_at=now)
+                changed_at = now if one.root in self._read_sources else None
+                saved_at = None if key in before else one.in_force_since
+                self._deps.store.update_fleet(key, changed_at=changed_at, read_at=saved_at or now)
         self._read_sources |= {one.root for one in self._specs.values() if one.is_read}
 
     def reconcile_all(self) -> None:

@@ -130,6 +130,7 @@ class Service:
             if settings.lister is None
             else SubscriptionSearch(
                 settings.lister,
+                composition.provider,
                 clock,
                 lambda: {one.key for one in self.store.view().fleets},
                 settings.controller,
@@ -153,6 +154,7 @@ class Service:
             last_good=LastGoodSpecs(self._state.path),
             approvals=self._approvals,
             empty_fleets=lambda: self.store.view().empty_fleets,
+            unapproved_fleets=lambda: self.store.view().unapproved_fleets,
             host=self._state.host,
         )
         self.store.is_behind = lambda: self._watcher is not None and self._watcher.is_behind

@@ -82,6 +82,7 @@ class SpecWatcher:
         last_good: LastGoodSpecs | None = None,
         approvals: Callable[[], frozenset[str]] = frozenset,
         empty_fleets: Callable[[], frozenset[str]] = frozenset,
+        unapproved_fleets: Callable[[], frozenset[str]] = frozenset,
         rescan_seconds: float = RESCAN_SECONDS,
         read_limit_seconds: float = READ_LIMIT_SECONDS,
         host: Host = HOST,
@@ -96,6 +97,7 @@ class SpecWatcher:
         self._monotonic_clock = monotonic_clock
         self._approvals = approvals
         self._empty_fleets = empty_fleets
+        self._unapproved_fleets = unapproved_fleets
         self._rescan_seconds = rescan_seconds
         self._read_limit_seconds = read_limit_seconds
         self._last_good = last_good
@@ -243,7 +245,9 @@ class SpecWatcher:
         readings = [watched.reading for watched in self._watched if watched.reading is not None]
         if len(readings) < len(self._watched):
             return
-        reading = SourceContents(tuple(readings), self._approvals(), self._empty_fleets())
+        reading = SourceContents(
+            tuple(readings), self._approvals(), self._empty_fleets(), self._unapproved_fleets()
+        )
         accepted = accept(self.accepted, reading, self._clock.now)
         if accepted != self.accepted:
             self.accepted = accepted

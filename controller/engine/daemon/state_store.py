@@ -11,6 +11,7 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
+from controller.core.desired import without_spec
 from controller.core.desired.accepted_specs import FreezeReason
 from controller.core.desired.labels import forms_of, unique_labels
 from controller.core.report.event_log import EventLog, record
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
         passes: int
         edited_at: float
         changed_at: datetime | None
+        read_at: datetime | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +54,7 @@ class FleetState:
     passes of this process. ``lease_holder`` describes the process that may change the fleet, if
     known. ``has_lease``: this process may change the fleet; without the lease, its report can be outdated.
     ``working``: a pass is running. ``edited_at`` is when the accepted spec last changed, in seconds of the monotonic clock.
-    ``changed_at`` is the same as a time; None if it has not changed since the start.
+    ``changed_at`` is the same as a time; None if it has not changed since the start. ``read_at`` is when it was first read.
     ``label`` is what people see and type for the fleet: its name, with the resource group if another fleet has the same.
     """
 
@@ -70,6 +72,7 @@ class FleetState:
     passes: int = 0
     edited_at: float = -math.inf
     changed_at: datetime | None = None
+    read_at: datetime | None = None
 
     @property
     def processed(self) -> bool:
@@ -141,6 +144,18 @@ class StateSnapshot:
             if one.report is not None
             and one.report.observed is not None
             and not (one.report.observed.exists or one.report.observed.members)
+        )
+
+    @property
+    def unapproved_fleets(self) -> frozenset[str]:
+        """The keys of new fleets that are not created without an approval, because another fleet has their name."""
+        return frozenset(
+            one.key
+            for one in self.fleets
+            if (fleet := one.accepted_spec.fleet) is not None
+            and (report := one.last_plan_report) is not None
+            and report.observed is not None
+            and without_spec.block(fleet, report.observed) is not None
         )
 
     @property

@@ -103,7 +103,8 @@ async def reconcile_fleet(deps: Dependencies, entry: QueueEntry) -> NextPass | N
         revision=state.accepted_spec.revision,
         in_force_since=state.accepted_spec.in_force_since,
         label=state.label,
-        controller=deps.controller and replace(deps.controller, edited_at=state.changed_at),
+        controller=deps.controller
+        and replace(deps.controller, edited_at=state.changed_at, read_at=state.read_at),
     )
     refusal = deps.fleet_lease.pass_refusal(entry.key)
     deps.store.update_fleet(
@@ -292,4 +293,4 @@ async def end_records(deps: Dependencies, seconds: float) -> dict[str, str]:
         provider = with_lease(provider, deps.fleet_lease, deps.clock)
         provider = RetryAfterMiddleware(provider, deps.retry_after, state.key)
         passes.append(LastPass(fleet, last, provider))
-    return await remove_records(passes, deps.clock, seconds)
+    return await remove_records(passes, seconds)

@@ -20,11 +20,9 @@ from providers.errors import OutcomeUnknown, ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from datetime import datetime
 
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.reconcile.reconciler import ProviderWrapper
-    from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Provider
 
@@ -41,9 +39,7 @@ class LastPass:
     provider: Provider
 
 
-async def remove_records(
-    passes: Sequence[LastPass], clock: Clock, seconds: float
-) -> dict[str, str]:
+async def remove_records(passes: Sequence[LastPass], seconds: float) -> dict[str, str]:
     """Remove the records within this many seconds. Return the reason for each fleet whose record may remain."""
     kept = {one.fleet.title: "Azure did not answer in time" for one in passes}
     gate = asyncio.Semaphore(_PARALLEL_FLEETS)
@@ -51,7 +47,7 @@ async def remove_records(
     async def remove(one: LastPass) -> None:
         async with gate:
             try:
-                kept[one.fleet.title] = await _remove_record(one, clock.now) or ""
+                kept[one.fleet.title] = await _remove_record(one) or ""
             except ProviderError as error:
                 kept[one.fleet.title] = error.message
 
@@ -65,7 +61,6 @@ async def end_command(
     fleets: Sequence[Fleet],
     reports: Sequence[PassReport],
     provider: Provider,
-    clock: Clock,
     wrap_provider: ProviderWrapper | None,
 ) -> None:
     """Remove the records of a command after its last ``reports``. Those that remain expire within minutes."""
@@ -75,7 +70,7 @@ async def end_command(
         if _has_record(fleet, last) and last.verdict is not Verdict.THROTTLED
     ]
     if passes:
-        await remove_records(passes, clock, _COMMAND_SECONDS)
+        await remove_records(passes, _COMMAND_SECONDS)
 
 
 def _has_record(fleet: Fleet, last: PassReport) -> bool:
@@ -84,15 +79,15 @@ def _has_record(fleet: Fleet, last: PassReport) -> bool:
         return False
     tags = last.observed.scale_set.tags if last.observed.scale_set else {}
     has_written = any(one.accepted for one in last.outcomes)
-    return has_written or manager.without_record(fleet, tags, last.ended_at) is not None
+    return has_written or manager.without_record(fleet, tags) is not None
 
 
-async def _remove_record(last: LastPass, now: datetime) -> str | None:
+async def _remove_record(last: LastPass) -> str | None:
     """Remove the record, or return why it has to stay. Raises the errors of the provider."""
     fleet, provider = last.fleet, last.provider
     seen = await provider.observe(fleet.ref, _in_batch_deletion(last))
     scale_set = seen.scale_set
-    tags = manager.without_record(fleet, scale_set.tags, now) if scale_set else None
+    tags = manager.without_record(fleet, scale_set.tags) if scale_set else None
     if scale_set is None or tags is None:
         return None
     if seen.instances:

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from controller.cli.inspect.load_specs import read_specs
 from controller.core.model import manager, tags
+from controller.engine.reconcile.reconciler import run_pass
 from providers.base import ScaleSetRef
 from tests.deploy.yaml_files import documents
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
@@ -24,7 +26,12 @@ OTHER_TEAM = manager.ManagerRecord("other", "host", "", "", NOW, NOW + timedelta
 def listed(**more: str) -> Reply:
     """Azure's list with the scale set of an earlier fleet ``web``. Azure writes the resource group in upper case."""
     own = {tags.OWNER: tags.owner_mark(FORMER), tags.FLEET: "web", **more}
-    row = {"id": FORMER.id.replace("old-rg", "OLD-RG"), "name": "web", "tags": own}
+    row = {
+        "id": FORMER.id.replace("old-rg", "OLD-RG"),
+        "name": "web",
+        "location": "westeurope",
+        "tags": own,
+    }
     return Reply(200, {"value": [row]})
 
 
@@ -67,3 +74,46 @@ def test_other_scale_sets(tmp_path: Path, reply: Reply, is_created: bool, logged
     assert bool(setup.provider.writes) is is_created
     lines = [one["trouble"] for one in setup.lines.named("intake")]
     assert [logged in one for one in lines] == ([True] if logged else [])
+
+
+@pytest.mark.parametrize(
+    "edit", [("resourceGroup: rg", "resourceGroup: old-rg"), ("name: web", "name: shop")]
+)
+def test_corrected_spec_needs_no_approval(tmp_path: Path, edit: tuple[str, str]) -> None:
+    """The other remedies of the message work too, and the fleet that was never created is forgotten."""
+
+    async def script(setup: ServiceSetup) -> None:
+        await setup.host.sleep(10)
+        file = tmp_path / "specs" / "web.yaml"
+        file.write_text(file.read_text().replace(*edit))
+        setup.service.rescan()
+        await setup.host.sleep(10)
+        assert [one.accepted_spec.freeze for one in setup.service.store.view().fleets] == [None]
+        assert setup.provider.writes
+
+    write_spec(tmp_path / "specs", "web", 1)
+    run_service(tmp_path, script, lister=azure_setup(lambda _: listed()).provider)
+
+
+@pytest.mark.parametrize("is_same_template", [True, False])
+def test_fleet_of_another_controller(tmp_path: Path, is_same_template: bool) -> None:
+    """A fleet with the same template may be that of a crashed predecessor; one in another subnet holds no new fleet."""
+    write_spec(tmp_path / "specs", "web", 1)
+    text = (tmp_path / "specs" / "web.yaml").read_text().replace("Group: rg", "Group: old-rg")
+    file = tmp_path / "former.yaml"
+    file.write_text(text if is_same_template else text.replace("/subnets/", "/subnets/other-"))
+    (former,) = read_specs([str(file)]).fleets
+    write_spec(tmp_path / "specs", "db", 0)
+    (tmp_path / "specs" / "web.yaml").unlink()
+
+    async def script(setup: ServiceSetup) -> None:
+        await run_pass(former, setup.provider, setup.host)
+        await setup.host.sleep(30)
+        setup.provider.writes.clear()
+        write_spec(tmp_path / "specs", "web", 1)
+        setup.service.rescan()
+        await setup.host.sleep(10)
+
+    reply = listed(**{tags.MANAGER: manager.format_record(OTHER_TEAM)})
+    setup, _ = run_service(tmp_path, script, lister=azure_setup(lambda _: reply).provider)
+    assert bool(setup.provider.writes) is not is_same_template

@@ -32,7 +32,7 @@ async def command(
     await clock.sleep(after)
     ended = await converge([fleet], provider, clock, timeout_seconds=900, on_pass=lambda _: None)
     if not killed:
-        await end_command([fleet], ended.reports, provider, clock, None)
+        await end_command([fleet], ended.reports, provider, None)
     return ended
 
 
@@ -77,4 +77,4 @@ def test_record_of_a_daemon_outlasts_a_command() -> None:
     daemon = replace(fleet, controller=Controller("one", "one", is_lasting=True))
     tags = manager.new_record(daemon, {}, NOW)
     assert manager.with_record(fleet, tags, NOW) == tags
-    assert manager.without_record(fleet, tags, NOW) is None
+    assert manager.without_record(fleet, tags) is None
