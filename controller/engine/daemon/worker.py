@@ -25,9 +25,9 @@ from controller.engine.reconcile.pass_report import PassReport
 from controller.engine.reconcile.reconciler import (
     AFTER_FAILURE_SECONDS,
     apply_plan,
-    incident_of,
     run_pass,
 )
+from providers.errors import Transient
 
 if TYPE_CHECKING:
     import random
@@ -264,13 +264,16 @@ def is_in_progress(report: PassReport) -> bool:
 
 
 def _timed_out(deps: Dependencies, state: FleetState, fleet: Fleet, memory: Memory) -> PassReport:
-    error = TimeoutError(f"the pass was cancelled after {PASS_SECONDS:.0f} s")
+    error = Transient(
+        "Timeout",
+        f"the pass was cancelled after {PASS_SECONDS / 60:.0f} minutes; the next one continues",
+    )
     return PassReport(
         fleet=fleet.title,
         number=state.passes + 1,
         ended_at=deps.clock.now,
         next_pass_seconds=AFTER_FAILURE_SECONDS,
-        incident=incident_of(fleet.title, error),
+        error=error,
         memory=memory,
     )
 

@@ -303,7 +303,7 @@ class HangingProvider(RecordingProvider):
 
 
 def test_hanging_pass_times_out() -> None:
-    """A pass that takes a quarter of an hour is cancelled, reported as an incident, and tried again later."""
+    """A pass that takes a quarter of an hour is cancelled, reported as a timeout, and tried again later."""
 
     async def script(setup: DaemonSetup) -> None:
         setup.daemon.accept(accepted_specs(fleet_named("web")))
@@ -312,8 +312,8 @@ def test_hanging_pass_times_out() -> None:
     setup, _ = run_daemon(script, around=HangingProvider)
     report = setup.state("web").report
     assert report is not None
-    assert report.incident is not None
-    assert "TimeoutError" in report.incident.sentence
+    assert (report.incident, report.verdict) == (None, "provider unreachable")
+    assert "cancelled after 15 minutes" in report.error_messages[0]
 
 
 @pytest.mark.slow(seconds=6)
