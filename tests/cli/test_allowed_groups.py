@@ -69,3 +69,13 @@ def test_command_refuses_other_groups(shell: Shell) -> None:
     ran = shell.run("reconcile", "specs", env={"EVENKEEL_ALLOW_GROUP": "web-rg"})
     assert ran.code == 1
     assert "may not use the resource group net" in ran.err
+
+
+@pytest.mark.parametrize(
+    "command", ["replace web/web-000001", "rollout restart web", "stop web/web-000001"]
+)
+def test_all_changes_respect_allowed_groups(shell: Shell, command: str) -> None:
+    """Commands for single VMs and rollouts refuse a spec that uses another group."""
+    shell.spec("web")
+    ran = shell.run(*command.split(), env={"EVENKEEL_ALLOW_GROUP": "net"})
+    assert (ran.code, "the spec of fleet web is invalid" in ran.err) == (1, True)

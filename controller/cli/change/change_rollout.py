@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.engine.reconcile.pass_report import PassReport
+    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
     from providers.base import Json
 
@@ -46,6 +47,7 @@ class RolloutRequest:
     source: ProviderOptions
     printer: Printer
     recording: RecordingOptions
+    allowed_groups: tuple[AllowedGroup, ...] = ()
     dry_run: bool = False
 
 
@@ -53,7 +55,7 @@ def change_rollout(request: RolloutRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
     printer, action = request.printer, request.action
     printer.message(f"evenkeel: {request.source.sentence}")
-    fleet = select_one(load_specs(request.paths, printer), request.fleet)
+    fleet = select_one(load_specs(request.paths, printer, request.allowed_groups), request.fleet)
     if not fleet.update.rolling:
         raise CommandError(
             f"fleet {fleet.title} has no rollouts",

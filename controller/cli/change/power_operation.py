@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.reconcile.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
+    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
 
 
@@ -39,6 +40,7 @@ class PowerRequest:
     source: ProviderOptions
     printer: Printer
     recording: RecordingOptions
+    allowed_groups: tuple[AllowedGroup, ...] = ()
     force: bool = False
     dry_run: bool = False
 
@@ -52,7 +54,7 @@ def operate(request: PowerRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
     printer, (name, instance) = request.printer, request.instance
     printer.message(f"evenkeel: {request.source.sentence}")
-    fleet = select_one(load_specs(request.paths, printer), name)
+    fleet = select_one(load_specs(request.paths, printer, request.allowed_groups), name)
     recording = Recording(
         request.recording.audit,
         request.recording.state_directory,

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.setup.compose import Composition
+    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
 
 _ATTEMPTS = 5
@@ -45,6 +46,7 @@ class ReplacementRequest:
     source: ProviderOptions
     printer: Printer
     recording: RecordingOptions
+    allowed_groups: tuple[AllowedGroup, ...] = ()
     cancel: bool = False
     dry_run: bool = False
     delete_data_disks: bool = False
@@ -61,7 +63,7 @@ def request_replacement(request: ReplacementRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
     printer = request.printer
     printer.message(f"evenkeel: {request.source.sentence}")
-    specs = load_specs(request.paths, printer)
+    specs = load_specs(request.paths, printer, request.allowed_groups)
     chosen: dict[str, Fleet] = {}
     names: dict[str, list[str]] = {}
     for name, instance in request.instances:

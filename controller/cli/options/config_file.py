@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from controller.cli.options.durations import Seconds, has_unit
-from controller.cli.options.settings import Setting, settings_of
+from controller.cli.options.settings import COMMAND_LINE_ONLY, Setting, settings_of
 from controller.spec.diagnostics.codes import Code
 from controller.spec.diagnostics.diagnostic import Diagnostic, Span, sort_diagnostics
 from controller.spec.suggest import closest_field, describe_value, suggest_value
@@ -165,6 +165,8 @@ class _Reader:
             if meant
             else "`evenkeel --config none config view` lists all settings"
         )
+        if key in COMMAND_LINE_ONLY:
+            remedy = f"pass {COMMAND_LINE_ONLY[key]} on the command line"
         of = f" of `{' '.join(path)}`" if path else ""
         self.problems.append(
             Problem(

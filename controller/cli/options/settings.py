@@ -13,6 +13,13 @@ from click.core import ParameterSource
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
+COMMAND_LINE_ONLY = {
+    "force": "--force",
+    "deleteDataDisks": "--delete-data-disks",
+    "cancel": "--cancel",
+}
+"""Flags that are no settings, by key. They decide about single VMs, and no flag could switch such a default off."""
+
 
 @dataclass(frozen=True, slots=True)
 class Setting:
@@ -66,7 +73,7 @@ def _below(group: click.Group, context: click.Context, path: tuple[str, ...]) ->
             yield from _below(command, context, (*path, name))
         elif command is not None:
             for option in command.params:
-                if isinstance(option, click.Option):
+                if isinstance(option, click.Option) and key_of(option) not in COMMAND_LINE_ONLY:
                     yield Setting((*path, name), key_of(option), option, command)
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_instances
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.terminal.printer import Printer
+    from controller.sources.allowed_groups import AllowedGroup
 
 _OPERATIONS = {
     "start": ("start", "Start a stopped instance."),
@@ -47,6 +49,7 @@ def _run(
     instance: tuple[tuple[str, str], ...],
     recording: RecordingOptions,
     paths: tuple[str, ...],
+    allowed_groups: tuple[AllowedGroup, ...],
     source: ProviderOptions,
     printer: Printer,
     **modes: bool,
@@ -60,6 +63,7 @@ def _run(
             operation=PowerOperation(_OPERATIONS[name][0]),
             instance=instance[0],
             paths=paths,
+            allowed_groups=allowed_groups,
             source=source,
             printer=printer,
             recording=recording,
@@ -75,6 +79,7 @@ def _command(name: str) -> click.Command:
     for option in (
         printer_options(["text", "json", "yaml"]),
         source_options,
+        allow_group_option,
         specs_option,
         recording_options,
         click.option(

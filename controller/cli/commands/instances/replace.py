@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_instances
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.terminal.printer import Printer
+    from controller.sources.allowed_groups import AllowedGroup
 
 _HELP = """Replace instances of fleets, such as one with a hardware fault.
 
@@ -54,6 +56,7 @@ Examples:
 @click.option("--cancel", is_flag=True, help="Keep the instances: withdraw earlier requests.")
 @recording_options
 @specs_option
+@allow_group_option
 @source_options
 @printer_options(["text", "json", "yaml"])
 def command(
@@ -61,6 +64,7 @@ def command(
     *,
     recording: RecordingOptions,
     paths: tuple[str, ...],
+    allowed_groups: tuple[AllowedGroup, ...],
     source: ProviderOptions,
     printer: Printer,
     **modes: bool,
@@ -72,6 +76,7 @@ def command(
         ReplacementRequest(
             instances=instances,
             paths=paths,
+            allowed_groups=allowed_groups,
             source=source,
             printer=printer,
             recording=recording,

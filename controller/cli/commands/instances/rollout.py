@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_name
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.terminal.printer import Printer
+    from controller.sources.allowed_groups import AllowedGroup
 
 _HELP = """Show or control the rollout that follows an edit of a fleet's template.
 
@@ -44,15 +46,17 @@ Examples:
 )
 @recording_options
 @specs_option
+@allow_group_option
 @source_options
 @printer_options(["text", "json", "yaml"])
-def command(
+def command(  # noqa: PLR0913 -- one for each option
     action: str,
     fleet: str,
     *,
     dry_run: bool,
     recording: RecordingOptions,
     paths: tuple[str, ...],
+    allowed_groups: tuple[AllowedGroup, ...],
     source: ProviderOptions,
     printer: Printer,
 ) -> int:
@@ -65,6 +69,7 @@ def command(
             fleet=fleet,
             action=None if action == "status" else Action(action),
             paths=paths,
+            allowed_groups=allowed_groups,
             source=source,
             printer=printer,
             recording=recording,
