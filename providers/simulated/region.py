@@ -18,7 +18,7 @@ from providers.simulated.model.offers import sizes_in
 from providers.simulated.model.records import LockRecord
 from providers.simulated.model.rng import SeededRng
 from providers.simulated.model.scenario import Scenario
-from providers.simulated.world import instances, resources
+from providers.simulated.world import instances
 from providers.simulated.world.networks import network_facts
 from providers.simulated.world.world import World
 
@@ -92,7 +92,6 @@ class SimulatedRegion:
     ) -> ScaleSetSnapshot:
         """Read a scale set, its instances, locks and orphaned resources; see ``Provider.observe``."""
         self.world.run_due_events()
-        resources.check_resource_group(ref, self.world)
         scale_set = self.world.sets.get(ref.id.lower())
         records = self.listed(ref) if names is None else self._asked(ref, names)
         return ScaleSetSnapshot(

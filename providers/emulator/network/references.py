@@ -59,13 +59,13 @@ def create_listed(emulator: Emulator) -> None:
     scenario, location = emulator.region.scenario, emulator.settings.location
     if not scenario.strict:
         return
-    without = {subnet.id.lower() for subnet in scenario.subnets if not subnet.nat_gateway}
+    with_gateway = {subnet.id.lower() for subnet in scenario.subnets if subnet.nat_gateway}
     for target in (*scenario.resources, *(subnet.id for subnet in scenario.subnets)):
         found = _parts(target)
         parent = None if found is None else emulator.documents.get(found[0])
         if found is None or (parent is not None and _child_of(parent, found)):
             continue
-        _create(emulator, found, location, nat_gateway=target.lower() not in without)
+        _create(emulator, found, location, nat_gateway=target.lower() in with_gateway)
 
 
 def _child_of(parent: Mapping[str, object], found: tuple[str, Kind, str, str]) -> bool:
@@ -131,7 +131,7 @@ def _create(
         "type": kind.type,
         "location": location,
         "tags": {},
-        "properties": _first_properties(kind),
+        "properties": _first_properties(kind, is_listed=emulator.region.scenario.strict),
         **({"sku": dict(kind.sku)} if kind.sku is not None else {}),
     }
     if collection:
@@ -149,7 +149,10 @@ def _create(
         create_missing(emulator, list(references(document["properties"])), location)
 
 
-def _first_properties(kind: Kind) -> dict[str, object]:
+def _first_properties(kind: Kind, *, is_listed: bool) -> dict[str, object]:
+    if is_listed and kind.child("outboundRules"):
+        # As in the simulated region, a load balancer that a scenario lists provides outbound access.
+        return {"outboundRules": [{"name": "outbound", "properties": {"protocol": "All"}}]}
     if kind.child("ipConfigurations") is None:
         return {}
     return {"ipConfigurations": [{"name": "ipconfig1", "properties": {"primary": True}}]}

@@ -11,11 +11,11 @@ import pytest
 from controller.engine.reconcile.converge import Convergence, EndReason, converge
 from controller.spec.values import Fleet, Placement
 from providers.base import Provider
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, Scenario
+from providers.simulated.model.scenario import Call, CallFailure, CallFault, KnownSubnet, Scenario
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.scenario_file import read_scenario
-from tests.harness.builders import a_fleet, a_pool
+from tests.harness.builders import TEMPLATE, a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.region_setup import REF, START, run
 
@@ -110,3 +110,53 @@ def test_hundreds_of_vms() -> None:
         if sent.request_line.startswith("PUT virtualMachines/")
     ]
     assert len(puts) == len(set(puts)) == 200
+
+
+GROUP = REF.resource_group_id
+SUBNET = f"{GROUP}/providers/Microsoft.Network/virtualNetworks/shop/subnets/web"
+BALANCER = f"{GROUP}/providers/Microsoft.Network/loadBalancers/shop"
+POOL = f"{BALANCER}/backendAddressPools/web"
+STRICT = {
+    "nothing": Scenario(),
+    "only the group": Scenario(resources=(GROUP,)),
+    "subnet": Scenario(subnets=(KnownSubnet(SUBNET),)),
+    "subnet as resource": Scenario(resources=(SUBNET,)),
+    "no gateway": Scenario(subnets=(KnownSubnet(SUBNET, nat_gateway=False),)),
+    "no backend pool": Scenario(resources=(BALANCER,), subnets=(KnownSubnet(SUBNET),)),
+    "backend pool": Scenario(resources=(POOL,), subnets=(KnownSubnet(SUBNET),)),
+    "only backend pool": Scenario(
+        resources=(POOL,), subnets=(KnownSubnet(SUBNET, nat_gateway=False),)
+    ),
+}
+
+
+@pytest.mark.parametrize("pools", [[], [{"id": POOL}]], ids=["direct", "load balancer"])
+@pytest.mark.parametrize("name", STRICT)
+def test_strict_scenarios_have_the_same_result(name: str, pools: list[dict[str, str]]) -> None:
+    """A strict region creates or blocks the same VMs, for the same reasons, with and without ARM."""
+    address = {"subnet": {"id": SUBNET}, "loadBalancerBackendAddressPools": pools}
+    nic = {"primary": True, "ipConfigurations": [{"name": "ip", "properties": address}]}
+    network = {
+        "networkApiVersion": "2022-11-01",
+        "networkInterfaceConfigurations": [{"name": "nic", "properties": nic}],
+    }
+    template = replace(TEMPLATE, document={**TEMPLATE.document, "networkProfile": network})
+    fleet = a_fleet(pools=(a_pool(1, template=template),))
+
+    def result(provider: Provider, region: SimulatedRegion) -> object:
+        ended = reconcile(fleet, provider, region)
+        plan = ended.reports[0].plan
+        return ended.end, plan and (plan.observed, [one.reason for one in plan.blocked])
+
+    scenario = replace(STRICT[name], strict=True)
+    direct, over_arm = a_region(scenario), EmulatedCloud(a_region(scenario))
+    assert result(over_arm.provider, over_arm.region) == result(SimulatedProvider(direct), direct)
+
+
+def test_missing_group_refuses_the_scale_set() -> None:
+    """With and without ARM, no scale set is created in a resource group that a strict region lacks."""
+    direct, cloud = a_region(Scenario(strict=True)), EmulatedCloud(a_region(Scenario(strict=True)))
+    for provider, region in ((SimulatedProvider(direct), direct), (cloud.provider, cloud.region)):
+        (report,) = reconcile(a_fleet(1), provider, region).reports
+        assert "ResourceGroupNotFound" in report.error_messages[0]
+        assert region.observe(REF).scale_set is None
