@@ -84,7 +84,8 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
     """Yield the plan of each later pass. Times in which nothing happens are skipped."""
     size = max(len(observed.members), plan.desired)
     for number in range(_SPARE_PASSES + _PASSES_PER_VM * size):
-        when = _next_pass_at(fleet, observed, plan)
+        is_long = number * size > EXACT_WORK
+        when = _next_pass_at(fleet, observed, plan, is_long=is_long)
         if when is None and not _has_replacements(plan):
             return
         observed = _carried_out(fleet, observed, plan, when or observed.observed_at)
@@ -92,7 +93,7 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
         is_repeated = bool(plan.steps) and following.steps == plan.steps
         is_stopped = is_repeated or (when is None and not _is_moving(observed, following))
         remaining = None
-        if _has_replacements(following) and (is_stopped or number * size > EXACT_WORK):
+        if _has_replacements(following) and (is_stopped or is_long):
             context = build_context(fleet, observed, memory, observed.observed_at)
             remaining = plan_remaining(context, following)
         if is_stopped and remaining is None:
@@ -112,10 +113,15 @@ def _is_moving(observed: Observed, plan: Plan) -> bool:
     return bool(plan.steps or in_progress or writes_tags)
 
 
-def _next_pass_at(fleet: Fleet, observed: Observed, plan: Plan) -> datetime | None:
+def _next_pass_at(
+    fleet: Fleet, observed: Observed, plan: Plan, *, is_long: bool
+) -> datetime | None:
     """Return when the next pass can have another plan; None if that is unknown."""
     if _is_moving(observed, plan):
         return observed.observed_at + _PASS
+    if is_long and plan.rolling and not plan.obstacles:
+        # A rollout replaces the same VMs in whichever order their holds end. A scale-in does not delete the same ones.
+        return max(_ends(fleet, plan, observed), default=None)
     return min(_ends(fleet, plan, observed), default=None)
 
 

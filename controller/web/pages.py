@@ -25,6 +25,7 @@ from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
     has_later_changes,
+    notes_of,
     rows_of,
     spread_sentence,
 )
@@ -140,7 +141,7 @@ class Pages:
             continues=plan is not None and has_later_changes(plan),
             accepted=[row for row in rows if _is_accepted(row, card)],
             blocked=_unless_shown(blocked_sentences(plan), message) if plan else [],
-            notes=_unless_shown(plan.notes, message) if plan else [],
+            notes=_unless_shown(notes_of(plan), message) if plan else [],
             errors=_unless_shown(card.report.error_messages, message) if card.report else [],
             spread=spread_sentence(plan.spread) if plan else "",
             conditions=[(one, _is_shown(one, card)) for one in card.state.conditions],

@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.later_steps import with_later_steps
+from controller.core.later_steps import _plans, with_later_steps
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Sweep
 from controller.core.plan import plan
@@ -147,3 +147,16 @@ def test_empty_scale_set_is_a_change() -> None:
     totals = totals_of([forecast(a_fleet(0), replace(observed([]), exists=False, scale_set=None))])
     assert not totals.nothing
     assert totals.line.endswith("1 empty scale set to create.")
+
+
+def test_many_holds_need_few_forecast_passes() -> None:
+    """The forecast of a rollout does not make a pass for the end of each hold."""
+    ends = {serial: NOW + timedelta(hours=serial) for serial in range(1, 121)}
+    members = [
+        a_member(serial, str(serial % 3 + 1), tags={"evenkeel-hold": f"until={end.isoformat()}"})
+        for serial, end in ends.items()
+    ]
+    fleet, seen = rolling(edited_pool(120)), with_tags(observed(members), progress())
+    plans = list(_plans(fleet, seen, Memory(), plan(fleet, seen, Memory(), NOW)))
+    assert len(plans) < 40
+    assert (totals_of(plans).create, totals_of(plans).delete) == (120, 120)

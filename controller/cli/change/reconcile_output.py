@@ -19,7 +19,13 @@ from controller.formats.redact import ByName
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.phrases import counted
-from controller.formats.views.plan_rows import PlanView, Unplanned, blocked_sentences
+from controller.formats.views.plan_rows import (
+    PlanView,
+    Unplanned,
+    blocked_sentences,
+    notes_of,
+    without_blocked,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -205,13 +211,13 @@ def _final_state(fleet_view: FleetView, screen: Screen, command: str) -> list[st
     lines = fleet_head(view, screen)
     lines += draw(current_rows(fleet_view.plan, fleet_view.observed_fleet), screen)
     lines += [screen.wrap(one, "    ", first="  ! ") for one in blocked_sentences(fleet_view.plan)]
-    if fleet_view.status.mismatch:
+    if mismatch := without_blocked(fleet_view.plan, fleet_view.status.mismatch):
         if not _is_explained(fleet_view):
-            lines.append(screen.wrap(f"! {fleet_view.status.mismatch}", "    ", first="  "))
+            lines.append(screen.wrap(f"! {mismatch}", "    ", first="  "))
         lines += [
             screen.wrap(note, "        ", first="  Note: ")
-            for note in fleet_view.plan.notes
-            if note not in fleet_view.status.mismatch
+            for note in notes_of(fleet_view.plan)
+            if note not in mismatch
         ]
     if fleet_view.plan.approval and not fleet_view.plan.approval.given:
         lines += approval_lines(fleet_view.plan.approval, view, screen, command)

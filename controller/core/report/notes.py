@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.capacity import spot_mix
 from controller.core.cleanup import fleet_deletion, orphan_deletion
+from controller.core.context.planning_context import once_per_context
 from controller.core.members import extensions
 from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify, is_being_stopped
 from controller.core.model.steps import Prevented
@@ -172,7 +173,7 @@ def _unmanaged(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 _UNKNOWN_POWER, _BEING_STOPPED = "failed without a power state", "being stopped"
-_STOPS_ROLLOUT = "stops the rollout"
+_STOPS_ROLLOUT, _POSTPONED = "stops the rollout", "repair is postponed"
 _NOT_REPAIRED: dict[str, tuple[str, str]] = {
     _STOPS_ROLLOUT: (
         "stops the rollout; repair it, or delete it to get a new one",
@@ -198,6 +199,10 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "is being deallocated or changed; Evenkeel soon checks whether it was evicted",
         "are being deallocated or changed; Evenkeel soon checks whether they were evicted",
     ),
+    _POSTPONED: (
+        "is unhealthy; its automatic replacement is postponed",
+        "are unhealthy; their automatic replacement is postponed",
+    ),
     Phase.UNHEALTHY: (
         "is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
         "are unhealthy; Evenkeel does not replace them automatically; use evenkeel replace",
@@ -218,7 +223,7 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         if member.name in leaving:
             continue
         if member.name not in rolled_out:
-            by_state.setdefault(_state(member, context.now), []).append(member.name)
+            by_state.setdefault(_state(context, member), []).append(member.name)
         elif is_meltdown and member in context.by_phase.unhealthy:
             by_state.setdefault(_STOPS_ROLLOUT, []).append(member.name)
     for state, (for_one, for_several) in _NOT_REPAIRED.items():
@@ -227,15 +232,18 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             yield f"{some(names)} {for_one if len(names) == 1 else for_several}"
 
 
+@once_per_context
 def _rolled_out(context: PlanningContext) -> set[str]:
     """The VMs that a rollout replaces, at the latest when the suspension of the fleet ends."""
     resumed = replace(context, fleet=replace(context.fleet, suspended=False))
     return {one.name for one in rollout.all_outdated(resumed)}
 
 
-def _state(member: Member, now: datetime) -> str:
+def _state(context: PlanningContext, member: Member) -> str:
     """The phase of a VM, or a more precise state that has a note of its own."""
-    phase = classify(member.instance, now)
+    phase = classify(member.instance, context.now)
+    if phase is Phase.UNHEALTHY and context.fleet.repair and not member.adopted:
+        return _POSTPONED
     if phase is Phase.STOPPED and is_being_stopped(member.instance):
         return _BEING_STOPPED
     has_no_power_state = member.instance.power_state is PowerState.UNKNOWN

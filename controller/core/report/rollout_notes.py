@@ -14,7 +14,7 @@ from controller.core.model.steps import Blocked, Create, PoolRollout, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.protection import suspension
 from controller.core.replace import repair, rollout
-from controller.core.report.phrases import counted, time_of_day
+from controller.core.report.phrases import counted, some, time_of_day
 from controller.core.safety import limits
 from controller.spec.values import Process
 
@@ -31,6 +31,7 @@ PROGRESS_DEADLINE = timedelta(minutes=10)
 """How long VMs may take to become ready when there is nothing to change, as in a Deployment of Kubernetes."""
 
 _PROTECTIONS = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED})
+_ON_PURPOSE = _PROTECTIONS | {Prevented.SUSPENDED}
 
 
 def find_rollouts(context: PlanningContext, draft: PlanDraft) -> tuple[PoolRollout, ...]:
@@ -56,14 +57,27 @@ def find_repairs(context: PlanningContext, draft: PlanDraft) -> dict[str, dateti
 
 
 def find_skipped(context: PlanningContext, draft: PlanDraft) -> Iterator[Blocked]:
-    """Yield the VMs that a rollout or repair skips because of a lock, a hold or instance protection."""
+    """Yield the VMs that a rollout or repair skips because of a lock, a hold, instance protection or unreadable locks."""
     if context.fleet.absent or context.fleet.suspended:
         return
     names = {*(one.name for one in rollout.all_outdated(context)), *repair.find_due_times(context)}
+    paused = _paused_vms(context)
     for name in sorted(names.difference(one.instance for one in draft.blocked)):
         blocker = context.blockers.by_name.get(name)
         if blocker and blocker.reason in _PROTECTIONS:
             yield Blocked(blocker.reason, blocker.detail, name, blocker.until, optional=True)
+        elif blocker and blocker.reason is Prevented.LOCKS_UNREADABLE:
+            yield Blocked(blocker.reason, blocker.detail, name, optional=name in paused)
+
+
+def _paused_vms(context: PlanningContext) -> set[str]:
+    progress = rollout.advance(context)
+    return {
+        one.name
+        for pool in context.fleet.pools
+        if pool.name in progress and _pause(context, progress[pool.name])
+        for one in rollout.outdated(context, pool, progress[pool.name])
+    }
 
 
 def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[str, ...]:
@@ -99,10 +113,7 @@ def describe_all(plan: Plan) -> str:
 
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """Describe the rollouts that are not complete, and the repairs that are to come."""
-    for name, due in find_repairs(context, draft).items():
-        if name not in context.replacing:
-            when = f" at {time_of_day(due, context.now)}" if due > context.now else ""
-            yield f"{name} is unhealthy; unless it recovers, it is replaced{when}"
+    yield from _repair_notes(context, draft)
     for one in find_rollouts(context, draft):
         if one.outdated and one.idle:
             where = f" of pool {one.pool}" if one.pool else ""
@@ -113,6 +124,20 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             )
         elif words := describe(one):
             yield words
+
+
+def _repair_notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    repairs = find_repairs(context, draft)
+    names = [name for name in repairs if name not in context.replacing]
+    if not names:
+        return
+    first = min(repairs[name] for name in names)
+    when = f" at {time_of_day(first, context.now)}" if first > context.now else ""
+    if len(names) == 1:
+        yield f"{names[0]} is unhealthy; unless it recovers, it is replaced{when}"
+    else:
+        start = f", starting{when}" if when else ""
+        yield f"{some(names)} are unhealthy; unless they recover, they are replaced{start}"
 
 
 def _rollout(
@@ -132,9 +157,11 @@ def _rollout(
     )
     if not outdated or found.idle:
         return found
-    if hold := _hold(context, entry, outdated):
-        waits, until = hold
+    if pause := _pause(context, entry):
+        waits, until = pause
         return replace(found, waits=waits, until=until, held=True)
+    if not any(context.blockers.may_delete(one.name) for one in outdated):
+        return _without_deletable_vm(found, context, outdated)
     return _running(found, context, pool, entry, draft)
 
 
@@ -148,9 +175,7 @@ def _updated(context: PlanningContext, pool: Pool, entry: rollout.Progress) -> l
     ]
 
 
-def _hold(
-    context: PlanningContext, entry: rollout.Progress, outdated: Sequence[Member]
-) -> tuple[str, datetime | None] | None:
+def _pause(context: PlanningContext, entry: rollout.Progress) -> tuple[str, datetime | None] | None:
     """Return how a person has stopped a rollout, and until when; None if it is not stopped."""
     if entry.state is rollout.State.PAUSED:
         return "it is paused", None
@@ -159,11 +184,20 @@ def _hold(
     for process in (Process.DRIFT, Process.CREATE):
         if suspended := suspension.active(context.fleet, process, context.now):
             return suspension.describe(suspended), suspended.until
-    blockers = [context.blockers.by_name.get(one.name) for one in outdated]
-    if blockers[0] and all(blockers):
-        ends = (one.until for one in blockers if one and one.until)
-        return f"{outdated[0].name}: {blockers[0].detail}", min(ends, default=None)
     return None
+
+
+def _without_deletable_vm(
+    found: PoolRollout, context: PlanningContext, outdated: Sequence[Member]
+) -> PoolRollout:
+    """Add why no outdated VM can be deleted, and whether that is intended."""
+    blockers = [context.blockers.by_name[one.name] for one in outdated]
+    return replace(
+        found,
+        waits=f"{outdated[0].name}: {blockers[0].detail}",
+        until=min((one.until for one in blockers if one.until), default=None),
+        held=all(one.reason in _ON_PURPOSE for one in blockers),
+    )
 
 
 def _running(
@@ -173,7 +207,7 @@ def _running(
     entry: rollout.Progress,
     draft: PlanDraft,
 ) -> PoolRollout:
-    """Add what a rollout waits for, and whether it waits in vain."""
+    """Add what a rollout waits for, and whether it is stuck."""
     obstacle = rollout.obstacle(context, pool, entry)
     until = None if obstacle else _observed_until(context, entry)
     failing = dict(_not_serving(context, _updated(context, pool, entry)))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
@@ -17,6 +17,7 @@ from controller.core.model.steps import (
     Sweep,
     Tag,
 )
+from controller.core.report import rollout_notes
 from controller.core.report.status import compute_status
 from controller.formats.views.phrases import counted, moment, place_of
 
@@ -223,7 +224,7 @@ def why_unchanged(views: Sequence[PlanView]) -> str:
     if any(plan.creating or plan.deleting or plan.installing for plan in plans):
         return "Earlier changes are still in progress"
     others = [
-        f"{view.plan.fleet} does not match its spec: {view.mismatch}"
+        f"{view.plan.fleet} does not match its spec: {without_blocked(view.plan, view.mismatch)}"
         for view in views
         if view.mismatch
     ]
@@ -259,9 +260,19 @@ def blocked_sentences(plan: Plan, *, by_instance: bool = False) -> list[str]:
 
 
 def notes_of(plan: Plan) -> list[str]:
-    """Return the notes of a plan without those whose text is already in its blocked changes."""
+    """Return the notes of a plan without the text that is already in its blocked changes."""
     blocked = blocked_sentences(plan)
-    return [note for note in plan.notes if not any(note in sentence for sentence in blocked)]
+    notes = (note for note in plan.notes if not any(note in sentence for sentence in blocked))
+    return [without_blocked(plan, note) for note in notes]
+
+
+def without_blocked(plan: Plan, text: str) -> str:
+    """Return the text without the obstacles of rollouts that are listed as blocked changes."""
+    for one in plan.rollouts:
+        if one.waits and any(one.waits.endswith(blocked.detail) for blocked in plan.blocked):
+            short = rollout_notes.describe(replace(one, waits="it is blocked"))
+            text = text.replace(rollout_notes.describe(one), short)
+    return text
 
 
 def symbols_in(rows: Iterable[Row]) -> tuple[Symbol, ...]:

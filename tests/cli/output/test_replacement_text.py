@@ -81,3 +81,27 @@ def test_vm_of_a_deleted_fleet(shell: Shell) -> None:
     shell.run("reconcile", path)
     assert "deleted with the fleet" in shell.run("explain", "web/web-000001").out
     assert "No changes planned" not in shell.run("explain", "web").out
+
+
+@pytest.mark.parametrize(
+    ("scenario", "obstacle"),
+    [
+        ("{locks: [{level: CanNotDelete, instance: web-000001}]}", "lock on the VM"),
+        ("{quotas: {cores: 2}}", "vCPUs left"),
+    ],
+    ids=["lock", "quota"],
+)
+def test_blocked_rollout_names_obstacle_once(shell: Shell, scenario: str, obstacle: str) -> None:
+    """Each command prints the lock or quota that stops a rollout once."""
+    path = shell.spec(replicas=1)
+    edit(shell, path, "  placement:", "  update: {}\n  placement:")
+    shell.run("reconcile", path, "--until-converged", "--scenario", shell.scenario(scenario))
+    edit(shell, path, "sizeGiB: 64", "sizeGiB: 128")
+    for words in (
+        ("reconcile", path, "--until-converged"),
+        ("reconcile", path, "--dry-run"),
+        ("describe", "web"),
+        ("explain", "web"),
+    ):
+        text = shell.run(*words).out.partition("Events:")[0]
+        assert " ".join(text.split()).count(obstacle) == 1, text

@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.core.model.observed import Serials
 from controller.core.model.tags import ADOPTED, LEAVING, REPLACES
 from controller.core.replace.rollout import State
 from controller.core.report.spec_match import will_change
 from controller.core.report.status import ConditionStatus, Status, compute_status
+from controller.formats.views.plan_rows import blocked_sentences, notes_of
 from controller.spec.values import Process, Share, Suspension, UpdateStep
 from providers.base import Health, PowerState, ProvisioningState
-from tests.core.replace.test_repair import ONE_FAILING, failing, plan_after
+from tests.core.replace.test_repair import NINE, ONE_FAILING, failing, fleet_of, plan_after
 from tests.core.replace.test_rollout import (
     CREATING,
     SIX,
@@ -220,3 +222,42 @@ def test_adopted_vm_is_not_updated() -> None:
     """A rollout does not count a VM whose template is unknown as up to date."""
     members = [a_member(1, "1", tags={ADOPTED: "web-000001"}), *SIX[1:]]
     assert plan_with(progress(), members).rollouts[0].updated == 0
+
+
+def test_unreadable_locks_block_rollout() -> None:
+    """Locks that cannot be read stall a rollout, unless it is paused anyway."""
+    made = plan_with(progress(), locks=None)
+    assert reason(status_of(made, SIX), "Stalled") == ("LocksUnreadable", ConditionStatus.TRUE)
+    assert plan_with(progress(State.PAUSED), locks=None).obstacles == ()
+
+
+def test_rollout_waits_for_retried_creations() -> None:
+    """A rollout whose VMs may still get a late creation request continues automatically at a known time."""
+    made = plan_with(progress(), serials=Serials(1, 7), reserved_at=NOW, retried_at=NOW)
+    assert reason(status_of(made, SIX), "Reconciling") == ("RollingOut", ConditionStatus.TRUE)
+    assert made.continues_at
+
+
+def test_obstacle_of_rollout_is_printed_once() -> None:
+    """The note on a rollout does not repeat a lock or quota that is listed as blocked."""
+    full = a_catalog(quotas={"cores": (12, 12)})
+    for made in (
+        plan_with(progress(), locks=[a_lock(one.name) for one in SIX]),
+        plan_with(progress() | MARKED, SIX, rolling(max_unavailable=Share(0)), catalog=full),
+    ):
+        text = " ".join([*blocked_sentences(made), *notes_of(made)])
+        assert text.count(made.blocked[0].detail) == 1
+        assert "0 of 6 VMs are up to date" in text
+
+
+@pytest.mark.parametrize("process", [Process.DELETE, Process.REPAIR])
+def test_suspended_repair_is_announced(process: Process) -> None:
+    """The note on an unhealthy VM says that repair replaces it after a suspension."""
+    fleet = fleet_of(9, suspensions=(Suspension(process, "ana", "", NOW + timedelta(days=1)),))
+    assert "its automatic replacement is postponed" in plan_after(3, ONE_FAILING, fleet).notes[-1]
+
+
+def test_repairs_share_one_note() -> None:
+    """All VMs that repair will replace are named in one note."""
+    (note,) = plan_after(3, [*ONE_FAILING[:-1], failing(NINE[-1])]).notes
+    assert note.startswith("web-000001, web-000009 are unhealthy; unless they recover")
