@@ -37,7 +37,7 @@ location. SIGTERM ends it.
 Examples:
   evenkeel emulator --port 8443
   evenkeel emulator --http --port 8080 --state none --speed 60
-  evenkeel emulator --scenario specs/scenarios/spot-storm.yaml
+  evenkeel emulator --scenario specs/scenarios/spot-evicted.yaml
 
 It uses HTTPS with its own CA, whose certificate (caFile) clients must trust.
 

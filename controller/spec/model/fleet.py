@@ -31,7 +31,7 @@ class Metadata(SpecModel):
     name: FleetName
     """Name of the fleet. Its VMs are called `<name>-000001` and so on."""
     labels: dict[str, str] = Field(default_factory=dict)
-    """Labels for display and metrics."""
+    """Labels for `--selector` and the filter of the status page."""
     annotations: dict[str, str] = Field(default_factory=dict)
     """`evenkeel/approve` contains the token that approves a plan."""
 

@@ -57,7 +57,7 @@ class Extension(SpecModel):
     suppress_failures: bool = False
     """Do not report the VM as failed if this extension fails."""
     force_update_tag: NonEmpty | None = None
-    """Changing this value runs the extension again."""
+    """Passed to Azure for new VMs. Changing it does not run the extension again on existing ones."""
 
 
 class Patching(SpecModel):
