@@ -56,8 +56,8 @@ def test_any_value_anywhere(path: str, value: object) -> None:
     """An observation with any value at any path is rejected with an error, or a plan can be made from it."""
     with contextlib.suppress(DocumentError):
         seen = read_observation(changed(RICH, path, value), "seen.json", [web()])
-        for look in seen.values():
-            assert plan(web(), look, Memory(), look.observed_at).desired == 6
+        for observation in seen.values():
+            assert plan(web(), observation, Memory(), observation.observed_at).desired == 6
 
 
 @settings(max_examples=200, deadline=None, database=None)

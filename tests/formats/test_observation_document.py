@@ -118,11 +118,11 @@ OBSERVATIONS = {
 }
 
 
-@pytest.mark.parametrize("look", OBSERVATIONS.values(), ids=OBSERVATIONS)
-def test_saved_observation_is_equal(look: Observed) -> None:
+@pytest.mark.parametrize("observation", OBSERVATIONS.values(), ids=OBSERVATIONS)
+def test_saved_observation_is_equal(observation: Observed) -> None:
     """Reading a saved observation returns an equal one."""
-    text = json_text(observation_document(look.observed_at, {"web": look}))
-    assert read_observation(text, "seen.json", [a_fleet()]) == {"web": look}
+    text = json_text(observation_document(observation.observed_at, {"web": observation}))
+    assert read_observation(text, "seen.json", [a_fleet()]) == {"web": observation}
 
 
 def test_document_is_reproduced() -> None:
@@ -135,12 +135,12 @@ def test_document_is_reproduced() -> None:
 @pytest.mark.parametrize("replicas", [0, 3, 9, 40])
 def test_plan_from_saved_observation(replicas: int) -> None:
     """A plan from a saved observation equals the plan from the observation itself."""
-    fleet, look = a_fleet(replicas), replace(full_observation(), observed_at=NOW)
-    text = json_text(observation_document(NOW, {"web": look}, specs=[fleet]))
+    fleet, observation = a_fleet(replicas), replace(full_observation(), observed_at=NOW)
+    text = json_text(observation_document(NOW, {"web": observation}, specs=[fleet]))
     saved = read_observation(text, "seen.json", [fleet])["web"]
-    memory = update_memory(look, Memory(), NOW)
+    memory = update_memory(observation, Memory(), NOW)
     assert plan(fleet, saved, update_memory(saved, Memory(), NOW), NOW) == plan(
-        fleet, look, memory, NOW
+        fleet, observation, memory, NOW
     )
 
 
@@ -326,8 +326,8 @@ def test_orphans_and_network_are_read() -> None:
         OrphanedResource("/old", OrphanKind.DISK, created_at=NOW, owner_created_at=NOW),
     )
     catalog = replace(a_catalog(), network=network)
-    look = observed(members_in({"1": 1}), orphans=found, catalog=catalog)
-    seen = read(json_text(observation_document(NOW, {"web": look})))
+    observation = observed(members_in({"1": 1}), orphans=found, catalog=catalog)
+    seen = read(json_text(observation_document(NOW, {"web": observation})))
     assert (seen.orphans, seen.catalog) == (found, catalog)
     silent = observed(members_in({"1": 1}))
     assert read(json_text(observation_document(NOW, {"web": silent}))).orphans is None
@@ -336,16 +336,16 @@ def test_orphans_and_network_are_read() -> None:
 def test_secrets_are_omitted() -> None:
     """Secrets of a VM are not saved."""
     secret = {"osProfile": {"adminPassword": "s3cret", "customData": "czNjcmV0"}, "userData": "s"}
-    look = observed((a_member(1, document={**secret, "licenseType": "None"}),))
-    text = json_text(observation_document(NOW, {"web": look}))
+    observation = observed((a_member(1, document={**secret, "licenseType": "None"}),))
+    text = json_text(observation_document(NOW, {"web": observation}))
     assert '"licenseType": "None"' in text
     assert not any(word in text for word in ("s3cret", "czNjcmV0", "userData"))
 
 
 def test_catalog_has_only_used_sizes() -> None:
     """If the specs are given, only the sizes that a fleet uses are saved."""
-    look = observed(members_in({"1": 1}), catalog=a_catalog())
-    document = observation_document(NOW, {"web": look}, specs=[a_fleet()])
+    observation = observed(members_in({"1": 1}), catalog=a_catalog())
+    document = observation_document(NOW, {"web": observation}, specs=[a_fleet()])
     text = json_text(document)
     assert "Standard_D2s_v5" in text
     assert "Standard_D2as_v5" not in text

@@ -59,8 +59,8 @@ def saved(made: Plan) -> str:
 def test_example_plan() -> None:
     """The example observation gives the example plan."""
     fleet = web()
-    look = read_observation(OBSERVATION, "seen.json", [fleet])["web"]
-    found = plan_document([plan(fleet, look, Memory(), look.observed_at)], {})
+    observation = read_observation(OBSERVATION, "seen.json", [fleet])["web"]
+    found = plan_document([plan(fleet, observation, Memory(), observation.observed_at)], {})
     wanted = json.loads(PLAN)
     assert json.loads(json_text(found))["fleets"][0]["hash"].startswith("sha256:")
     assert lacks(json.loads(json_text(found)), wanted) == [
@@ -283,8 +283,8 @@ def test_errors_are_listed() -> None:
 
 def test_equal_plans_have_equal_text() -> None:
     """Two plans from the same observation give the same text."""
-    look = observed(members_in({"1": 4, "2": 1}), locks=(a_lock("web-000001"),))
-    first, second = (plan(a_fleet(3), look, Memory(), NOW) for _ in range(2))
+    observation = observed(members_in({"1": 4, "2": 1}), locks=(a_lock("web-000001"),))
+    first, second = (plan(a_fleet(3), observation, Memory(), NOW) for _ in range(2))
     assert saved(first) == saved(second)
 
 

@@ -248,14 +248,14 @@ def test_configured_programs_are_not_run(tmp_path: Path) -> None:
     """Programs in the configuration of the repository are not run."""
     repository = Repository(tmp_path / "repository")
     repository.commit(a=1)
-    witness = tmp_path / "ran"
-    hook = write(tmp_path / "hook", f"#!/bin/sh\ntouch {witness}\n")
+    marker = tmp_path / "ran"
+    hook = write(tmp_path / "hook", f"#!/bin/sh\ntouch {marker}\n")
     hook.chmod(0o755)
     for name in ("core.fsmonitor", "core.sshCommand", "core.pager", "core.editor"):
         repository.git("config", name, str(hook))
     repository.git("config", "core.hooksPath", str(tmp_path))
     assert replicas(GitSource(str(repository.path)).read()) == {"a": 1}
-    assert not witness.exists()
+    assert not marker.exists()
 
 
 def read_in_process(path: Path, **environment: str) -> str:

@@ -124,7 +124,7 @@ def test_only_the_holder_exports_numbers() -> None:
         assert value(metrics, f"evenkeel_fleet_{name}", fleet="web") is None
 
 
-def test_equal_names_are_told_apart() -> None:
+def test_equal_names_are_distinguished() -> None:
     """If two fleets have the same name, their labels contain the resource group. No series occurs twice."""
     setup = StateSetup()
     fleet = named_fleet("web", 3)

@@ -103,7 +103,7 @@ def scripted_daemon(lists: Sequence[Sequence[object]]) -> Iterator[str]:
             thread.join()
 
 
-def test_equal_names_are_told_apart(tmp_path: Path) -> None:
+def test_equal_names_are_distinguished(tmp_path: Path) -> None:
     """Two fleets with the same name are listed, and can be requested, with their resource groups."""
     setup = StateSetup()
     fleet = named_fleet("web", 3)

@@ -34,7 +34,7 @@ _ATTEMPTS = 5
 
 _POLL_SECONDS = 15
 _POLLS = 40
-"""How often a command looks whether a batch deletion has ended: for ten minutes."""
+"""How often a command checks whether a batch deletion has ended: for ten minutes."""
 
 
 @dataclass(frozen=True, slots=True)

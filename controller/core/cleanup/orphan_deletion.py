@@ -82,7 +82,7 @@ def _updated(listed: OrphanedResource, fresh: OrphanedResource) -> OrphanedResou
 
 
 def _was_used_again(one: OrphanedResource) -> bool:
-    """Whether a disk was attached or detached after it was marked, so that somebody may need its data."""
+    """Whether a disk was attached or detached after it was marked, so that its data may be needed."""
     mark = tags.parse_orphan_mark(one.tags)
     return mark is not None and one.last_used_at is not None and one.last_used_at > mark.since
 

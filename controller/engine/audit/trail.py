@@ -32,7 +32,7 @@ from controller.engine.audit.trail_files import (
     incomplete_tail,
     sync_directory,
 )
-from controller.engine.audit.trail_lock import PATIENCE_SECONDS, locked
+from controller.engine.audit.trail_lock import LOCK_TIMEOUT_SECONDS, locked
 from controller.engine.system.host import HOST
 from controller.formats.text import time_text
 
@@ -119,17 +119,17 @@ class Trail:
         """The last record on disk that this process knows of."""
         return self._file.last if self._file else CHAIN_START
 
-    def open(self, *, patience_seconds: float = PATIENCE_SECONDS) -> None:
+    def open(self, *, timeout_seconds: float = LOCK_TIMEOUT_SECONDS) -> None:
         """Open the trail, or create it. Raises ``TrailError``; the next record tries again."""
         with self._mutex:
             if self._file is None or not self._file.is_in_place:
-                with self._locked(patience_seconds):
+                with self._locked(timeout_seconds):
                     self._open_file()
 
     def problem(self) -> str:
         """Return why the trail cannot be written now; empty if it can. Opens the trail if necessary."""
         try:
-            self.open(patience_seconds=0)
+            self.open(timeout_seconds=0)
         except TrailHeldError:
             return ""  # another process is writing a record at this moment
         except TrailError as error:
@@ -138,7 +138,7 @@ class Trail:
 
     def append(self, *bodies: Document) -> tuple[Record, ...]:
         """Write records, and return when they are on disk. Raises ``TrailError`` if none was written."""
-        with self._mutex, self._locked(PATIENCE_SECONDS):
+        with self._mutex, self._locked(LOCK_TIMEOUT_SECONDS):
             file = self._open_file()
             delayed = tuple(self._delayed)
             try:
@@ -205,10 +205,10 @@ class Trail:
         return self._file
 
     @contextlib.contextmanager
-    def _locked(self, patience_seconds: float) -> Iterator[None]:
+    def _locked(self, timeout_seconds: float) -> Iterator[None]:
         with contextlib.ExitStack() as lock:
             try:
-                lock.enter_context(locked(self.path, patience_seconds))
+                lock.enter_context(locked(self.path, timeout_seconds))
             except BlockingIOError as error:
                 raise TrailHeldError(f"{self.path}: another process does not release it") from error
             except OSError as error:

@@ -15,19 +15,19 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-PATIENCE_SECONDS = 10.0
+LOCK_TIMEOUT_SECONDS = 10.0
 """Records are written in milliseconds, so a longer wait means that the other process is stopped or of version 0.1."""
 
 _PAUSE_SECONDS = 0.01
 
 
 @contextmanager
-def locked(path: Path, patience_seconds: float) -> Iterator[None]:
+def locked(path: Path, timeout_seconds: float) -> Iterator[None]:
     """Lock a trail while the block runs. Raises ``BlockingIOError`` if another process does not release it in time."""
     path.parent.mkdir(parents=True, exist_ok=True)
     descriptor = open_lock(companion_file(path, "lock"))
     try:
-        for _ in range(int(patience_seconds / _PAUSE_SECONDS)):
+        for _ in range(int(timeout_seconds / _PAUSE_SECONDS)):
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:

@@ -174,8 +174,8 @@ class Service:
             self._trail.close()
             self._log.audit(self._trail)
         for fleet, why in self.daemon.kept_records.items():
-            trouble = f"its scale set still names this controller ({why}); for a day, one with another spec needs an approval"
-            self._log.line("lease", warning=True, fleet=fleet, trouble=trouble)
+            problem = f"its scale set still names this controller ({why}); for a day, one with another spec needs an approval"
+            self._log.line("lease", warning=True, fleet=fleet, trouble=problem)
         self._log.line("stopped", warning=not clean, whole=clean)
         return clean
 

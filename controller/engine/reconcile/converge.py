@@ -171,9 +171,9 @@ class _Progress:
             return self._is_idle(report)
         if report.changed or report.in_flight or plan.undecided:
             return False
-        return report.awaits_approval or self._waits_in_vain(report, plan, deadline)
+        return report.awaits_approval or self._needs_manual_action(report, plan, deadline)
 
-    def _waits_in_vain(self, report: PassReport, plan: Plan, deadline: datetime) -> bool:
+    def _needs_manual_action(self, report: PassReport, plan: Plan, deadline: datetime) -> bool:
         """Whether a fleet without progress needs a person."""
         if plan.steps:
             return self._is_idle(report)

@@ -104,7 +104,7 @@ def test_names_from_other_paths(shell: Shell) -> None:
 def test_names_in_files(tmp_path: Path, text: str, names: list[str]) -> None:
     """Names are found in the text of YAML files, also of invalid ones."""
     (tmp_path / "a.yaml").write_text(text, encoding="latin-1")
-    (tmp_path / "b.txt").write_text("metadata:\n  name: nobody\n")
+    (tmp_path / "b.txt").write_text("metadata:\n  name: ignored\n")
     assert names_in([str(tmp_path), str(tmp_path / "absent.yaml")]) == names
 
 

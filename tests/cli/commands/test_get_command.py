@@ -58,7 +58,7 @@ def test_wide_has_more_columns(shell: Shell) -> None:
         (("fleets", "--query", "sort_by([], &ready)[-1].name", "-o", "tsv"), "web\n"),
         (("fleets", "--query", "{all: length([]), first: [0].name}", "-o", "tsv"), "2\tapi\n"),
         (("fleets", "--query", "[kind, items[0].name]", "-o", "tsv"), "List\napi\n"),
-        (("instances", "-l", "team=nobody", "--query", "[].name", "-o", "tsv"), "\n"),
+        (("instances", "-l", "team=unknown", "--query", "[].name", "-o", "tsv"), "\n"),
     ],
 )
 def test_formats(two: Shell, words: tuple[str, ...], printed: str) -> None:

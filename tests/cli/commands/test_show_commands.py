@@ -201,13 +201,13 @@ def test_explanation_of_instance(shell: Shell, instance: str) -> None:
     ("instance", "rule"),
     [
         ("web-000002", "no: Locked: CanNotDelete lock on the VM"),
-        ("stranger", "no: NotOurs: it has no owner tag of this fleet"),
+        ("foreign", "no: NotOurs: it has no owner tag of this fleet"),
     ],
 )
 def test_undeletable_instances(shell: Shell, instance: str, rule: str) -> None:
     """The explanation of a VM that cannot be deleted has the reason."""
     lock = "locks: [{level: CanNotDelete, instance: web-000002}]"
-    foreign = "foreignInstances: [{at: 20, name: stranger}]"
+    foreign = "foreignInstances: [{at: 20, name: foreign}]"
     scenario = shell.scenario(f"{{{lock}, {foreign}}}")
     shell.run("reconcile", shell.spec(), "--until-converged", "--scenario", scenario)
     assert f"can be deleted:  {rule}" in shell.run("explain", f"web/{instance}").out

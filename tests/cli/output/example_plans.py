@@ -148,7 +148,7 @@ def scale_in(**why: str) -> Delete:
 def scale_out_view() -> PlanView:
     """Return a plan that creates two VMs beside four, of which one is locked and one is Spot."""
     members = (member(1, "1"), member(2, "1", spot=True), member(3, "2"), member(4, "3"))
-    look = observed(*members, locked=("web-000001",))
+    observation = observed(*members, locked=("web-000001",))
     made = plan(
         create(7, "2", why="no zone has fewer VMs than zone 2 (1; others 2 and 1)"),
         create(8, "3", why="zone 3 has the fewest VMs (1; others 2 and 2)", spot=True),
@@ -156,7 +156,7 @@ def scale_out_view() -> PlanView:
         after={"1": 2, "2": 2, "3": 2},
         notes=("web-000001 is locked (CanNotDelete); it does not affect this plan",),
     )
-    return PlanView(made, ObservedFleet(fleet(), look))
+    return PlanView(made, ObservedFleet(fleet(), observation))
 
 
 def scale_in_view() -> PlanView:
@@ -167,7 +167,7 @@ def scale_in_view() -> PlanView:
         member(3, "2"),
         member(4, "3", health=Health.UNHEALTHY),
     )
-    look = observed(*members, locked=("web-000001",))
+    observation = observed(*members, locked=("web-000001",))
     made = plan(
         scale_in(web_000004="it is not serving (Unhealthy)"),
         before={"1": 2, "2": 1, "3": 1},
@@ -175,4 +175,4 @@ def scale_in_view() -> PlanView:
         blocked=(Blocked(Prevented.LOCKED, "CanNotDelete lock on the VM", "web-000001"),),
         desired=2,
     )
-    return PlanView(made, ObservedFleet(fleet(2), look))
+    return PlanView(made, ObservedFleet(fleet(2), observation))

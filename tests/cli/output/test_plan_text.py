@@ -143,14 +143,14 @@ def test_end_of_an_obstacle() -> None:
 
 def test_installation_counts_as_change() -> None:
     """The installation of an extension is a changed VM in the output and the summary."""
-    look = example_plans.observed(example_plans.member(1, "1"))
+    observation = example_plans.observed(example_plans.member(1, "1"))
     step = Install("web-000001", "agent", Reason.EXTENSION_MISSING, "it lacks agent, number 1 of 2")
     made = example_plans.plan(step, before={"1": 1}, after={"1": 1})
-    text = plan_text([PlanView(made, ObservedFleet(example_plans.fleet(1), look))], PIPE)
+    text = plan_text([PlanView(made, ObservedFleet(example_plans.fleet(1), observation))], PIPE)
     assert "  ~   web-000001  zone 1  Standard_D2s_v5  Regular  ExtensionMissing\n" in text
     assert "        it lacks agent, number 1 of 2\n" in text
     assert "Plan: 0 to add, 1 to change, 0 to destroy." in text
-    table = plan_markdown([PlanView(made, ObservedFleet(example_plans.fleet(1), look))])
+    table = plan_markdown([PlanView(made, ObservedFleet(example_plans.fleet(1), observation))])
     assert "| `~` | web-000001 | zone 1 |" in table
 
 

@@ -104,7 +104,7 @@ def test_invalid_tag_is_none(value: str | None) -> None:
         (None, 61, FAILED, False),
     ],
 )
-def test_who_is_set_up(
+def test_which_vms_are_set_up(
     known: SetUpSerials | None, minutes: int, shown: tuple[Extension, ...], *, expected: bool
 ) -> None:
     """The tag decides. Without it, VMs are set up after an hour, unless an extension has failed."""

@@ -1,4 +1,4 @@
-"""After any edit of the pools, enough VMs go on serving, whatever the others do and however full the quotas are."""
+"""After any edit of the pools, enough VMs keep serving, whatever the others do and however full the quotas are."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ from tests.harness.builders import (
 from tests.harness.thorough import THOROUGH
 
 FAMILIES = {D2S: "standardDSv5Family", D2AS: "standardDASv5Family"}
-SICK: Sequence[Mapping[str, Any]] = [{}, {"health": Health.UNHEALTHY}]
+HEALTH_STATES: Sequence[Mapping[str, Any]] = [{}, {"health": Health.UNHEALTHY}]
 CREATING = {
     "provisioning_state": ProvisioningState.CREATING,
     "power_state": PowerState.CREATING,
 }
 MIXED: Sequence[Mapping[str, Any]] = [
     *[{}] * 8,
-    *SICK,
+    *HEALTH_STATES,
     {"health": Health.INITIALIZING},
     {"power_state": PowerState.STOPPED},
     {"power_state": PowerState.UNKNOWN},
@@ -63,7 +63,7 @@ def random_members(rng: random.Random, pools: Sequence[Pool]) -> list[Member]:
     """VMs of these pools, too few or too many. In some pools, half of them are unhealthy."""
     members: list[Member] = []
     for pool in pools:
-        states = SICK if rng.random() < 0.2 else MIXED
+        states = HEALTH_STATES if rng.random() < 0.2 else MIXED
         for _ in range(rng.choice([0, 1, 3, 6, 9, pool.replicas, pool.replicas])):
             state = {"priority": Priority.SPOT if pool.spot else Priority.REGULAR}
             state |= {"size": pool.sizes[0].name, **rng.choice(states)}

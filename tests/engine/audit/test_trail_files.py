@@ -319,7 +319,7 @@ def test_held_trail_is_refused(tmp_path: Path) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX)
         trail = a_trail(path)
         with pytest.raises(TrailHeldError, match="another process does not release"):
-            trail.open(patience_seconds=0)
+            trail.open(timeout_seconds=0)
         assert trail.problem() == ""
 
 

@@ -36,7 +36,7 @@ class SilentLists(RecordingProvider):
         names: Sequence[str] | None = None,
         leftovers: OrphanQuery | None = None,
     ) -> ScaleSetSnapshot:
-        await wait_in_vain(self, ref)
+        await time_out(self, ref)
         return await super().observe(ref, names, leftovers)
 
 
@@ -45,11 +45,11 @@ class SilentCreations(RecordingProvider):
     """Only creations in this region end with a timeout."""
 
     async def create(self, ref: ScaleSetRef, request: InstanceRequest) -> None:
-        await wait_in_vain(self, ref)
+        await time_out(self, ref)
         await super().create(ref, request)
 
 
-async def wait_in_vain(provider: RecordingProvider, ref: ScaleSetRef) -> None:
+async def time_out(provider: RecordingProvider, ref: ScaleSetRef) -> None:
     """Wait until the timeout if the region does not answer."""
     if ref.location == SILENT:
         await provider.clock.sleep(TIMEOUT_SECONDS)

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow(seconds=0.2)
 
 T = TypeVar("T")
 
-CHANGE, LOOK, RESYNC = Urgency.CHANGE, Urgency.FOLLOW_UP, Urgency.RESYNC
+CHANGE, FOLLOW_UP, RESYNC = Urgency.CHANGE, Urgency.FOLLOW_UP, Urgency.RESYNC
 
 
 def run(story: Coroutine[Any, Any, T]) -> T:
@@ -57,7 +57,7 @@ def test_key_is_queued_once() -> None:
     async def story() -> list[str]:
         queue = a_queue()
         for _ in range(5):
-            queue.add("a", LOOK)
+            queue.add("a", FOLLOW_UP)
         queue.add("b", RESYNC)
         return await all_due(queue)
 
@@ -70,11 +70,11 @@ def test_urgent_keys_come_first() -> None:
     async def story() -> list[str]:
         queue = a_queue()
         queue.add("resync", RESYNC)
-        queue.add("look", LOOK)
+        queue.add("follow-up", FOLLOW_UP)
         queue.add("change", CHANGE)
         return await all_due(queue)
 
-    assert run(story()) == ["change", "look", "resync"]
+    assert run(story()) == ["change", "follow-up", "resync"]
 
 
 def test_key_is_not_returned_early() -> None:
@@ -101,7 +101,7 @@ def test_earliest_time_counts() -> None:
         waits: list[float] = []
         for first, second in ((300.0, 5.0), (5.0, 300.0)):
             queue.add("a", RESYNC, first)
-            queue.add("a", LOOK, second)
+            queue.add("a", FOLLOW_UP, second)
             before = clock.elapsed
             await queue.take()
             waits.append(clock.elapsed - before)
@@ -117,10 +117,10 @@ def test_failing_fleet_waits(wanted: Urgency, waits: float) -> None:
 
     async def story() -> float:
         queue, clock = a_queue(), LoopClock(NOW)
-        queue.add("a", LOOK)
+        queue.add("a", FOLLOW_UP)
         await queue.take()
         queue.add("a", wanted)
-        queue.add("a", LOOK, 8.0, failing=True)
+        queue.add("a", FOLLOW_UP, 8.0, failing=True)
         queue.done("a")
         before = clock.elapsed
         await queue.take()
@@ -166,7 +166,7 @@ def test_failing_fleets_leave_free_workers() -> None:
     async def story() -> tuple[int, str | None]:
         queue = a_queue(workers=8)
         for number in range(10):
-            queue.add(f"failing-{number}", LOOK, failing=True)
+            queue.add(f"failing-{number}", FOLLOW_UP, failing=True)
         out = 0
         while await take_within(queue) is not None:
             out += 1
@@ -271,10 +271,10 @@ def test_no_region_gets_all_workers() -> None:
         queue = a_queue(16, shares=lambda entry: {entry.key[0]: 1})
         for number in range(20):
             for region in "ab":
-                queue.add(f"{region}{number:02d}", LOOK)
+                queue.add(f"{region}{number:02d}", FOLLOW_UP)
         while await take_within(queue):
             pass
-        queue.add("c", LOOK)
+        queue.add("c", FOLLOW_UP)
         last = await take_within(queue)
         return [*queue.running, last.key if last else ""]
 

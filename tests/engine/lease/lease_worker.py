@@ -124,7 +124,7 @@ async def work(
                         fleet, provider, place.clock, memory=memories.get(fleet.name)
                     )
                 memories[fleet.name] = report.memory
-                log.write("pass", converged=report.converged, trouble=report.error_messages)
+                log.write("pass", converged=report.converged, errors=report.error_messages)
         await sleep_unless(stop, PAUSE_SECONDS, CLOCK)
     released.set()
     await keeper
@@ -138,7 +138,7 @@ def main(words: Sequence[str]) -> None:
     settings = LeaseSettings(
         lease=lease, role="run", lease_seconds=int(seconds), environment=os.environ
     )
-    fleet_lease = daemon_lease(settings, lambda sentence: log.write("trouble", sentence=sentence))
+    fleet_lease = daemon_lease(settings, lambda sentence: log.write("problem", sentence=sentence))
     assert isinstance(fleet_lease, DaemonShardLease)
     azure = Settings(provider="azure", arm_url=arm_url, mutation_seconds=mutation_seconds(settings))
     log.write("started", holder=fleet_lease.leases.holder.id)

@@ -155,14 +155,14 @@ class LeaseSetup:
         ended = self.azurite.process.poll()
         assert ended is None, f"Azurite ended with exit code {ended}"
 
-        async def look() -> Sequence[LeaseRecord]:
+        async def list_leases() -> Sequence[LeaseRecord]:
             store = leases_at(self.lease)
             try:
                 return await store.list_leases()
             finally:
                 await store.close()
 
-        return asyncio.run(look())
+        return asyncio.run(list_leases())
 
     def holder(self) -> int:
         """The process that claims the fleet; 0 if none does."""
@@ -190,7 +190,7 @@ class LeaseSetup:
         lines = []
         for worker in self.workers:
             last = [
-                *worker.lines("trouble")[-3:],
+                *worker.lines("problem")[-3:],
                 *worker.lines("held")[-1:],
                 *worker.lines()[-3:],
             ]

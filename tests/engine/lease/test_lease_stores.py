@@ -176,10 +176,10 @@ def test_key_is_not_shown() -> None:
 def test_request_without_answer_is_repeated() -> None:
     """After a lost answer, a second request with the same token gets the lease, whatever the first one did."""
     for refused in (False, True):
-        trouble = LeaseFault(lost=True, refused=refused)
+        fault = LeaseFault(lost=True, refused=refused)
         clock = VirtualClock(NOW)
         table = LeaseTable(clock)
-        first = SimulatedLeases(table, {"acquire": trouble}.__getitem__)
+        first = SimulatedLeases(table, {"acquire": fault}.__getitem__)
         expected = Transient if refused else OutcomeUnknown
         with pytest.raises(expected):
             asyncio.run(first.acquire(NAME, ANN, token=A, seconds=SECONDS))

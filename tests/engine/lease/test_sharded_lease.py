@@ -48,7 +48,7 @@ def test_single_daemon_acquires_all() -> None:
 
 
 @pytest.mark.slow(seconds=0.3)
-def test_newcomer_gets_its_share() -> None:
+def test_new_process_gets_its_share() -> None:
     """A second process is refused at first and gets its share after the minimum uptime; then no shard moves."""
 
     async def story() -> None:

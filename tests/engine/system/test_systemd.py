@@ -77,5 +77,5 @@ def test_watchdog_messages_are_for_this_process(
     variables: dict[str, str], seconds: float | None
 ) -> None:
     """Three watchdog messages are due in each period, and only from the process that systemd names."""
-    notifier = Notifier({"NOTIFY_SOCKET": "@nobody", **variables})
+    notifier = Notifier({"NOTIFY_SOCKET": "@unused", **variables})
     assert notifier.watchdog_seconds == seconds

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from tests.harness.recount.daemon_states import Trouble, expected, shown
+from tests.harness.recount.daemon_states import DaemonProblem, expected, shown
 from tests.harness.recount.raw_states import RawState
 from tests.harness.recount.recount import Numbers, recount
 from tests.harness.recount.surfaces import surfaces
@@ -18,9 +18,9 @@ def contradictions(state: RawState) -> list[str]:
 def old_answers(state: RawState) -> list[str]:
     """Return where a daemon shows an old observation as the answer to a new question."""
     return [
-        f"{trouble}: {one}"
-        for trouble in Trouble
-        for one in _compared(expected(trouble), shown(state, trouble))
+        f"{problem}: {one}"
+        for problem in DaemonProblem
+        for one in _compared(expected(problem), shown(state, problem))
     ]
 
 

@@ -26,41 +26,41 @@ _PAGES = Pages()
 _WIDE = Screen(width=200)
 
 
-class Trouble(StrEnum):
-    """Why the last observation no longer answers what people ask."""
+class DaemonProblem(StrEnum):
+    """Why the last observation is outdated."""
 
     BROKEN_SPEC = "the newest spec is invalid"
-    UNSEEN = "Azure cannot be reached"
+    UNREACHABLE = "Azure cannot be reached"
     HELD_ELSEWHERE = "another daemon has the lease"
 
 
-def expected(trouble: Trouble) -> Numbers:
+def expected(problem: DaemonProblem) -> Numbers:
     """Return what each surface has to show, whatever the VMs were like."""
     return {
         "is ready": False,
-        "has numbers": trouble is not Trouble.HELD_ELSEWHERE,
-        "names its time": trouble is Trouble.UNSEEN,
+        "has numbers": problem is not DaemonProblem.HELD_ELSEWHERE,
+        "names its time": problem is DaemonProblem.UNREACHABLE,
     }
 
 
-def shown(state: RawState, trouble: Trouble) -> dict[str, Numbers]:
-    """Return what each surface shows after a pass over ``state``, and ``trouble`` since."""
+def shown(state: RawState, problem: DaemonProblem) -> dict[str, Numbers]:
+    """Return what each surface shows after a pass over ``state``, and ``problem`` since."""
     fleet, report = one_pass(state)
     accepted = AcceptedSpec(key_of(fleet), fleet.name, "/specs", fleet, None, "git:1", NOW)
     history = conditions_after(None, facts_of(report, fleet.spec_digest), NOW)
     last = report
-    if trouble is Trouble.BROKEN_SPEC:
+    if problem is DaemonProblem.BROKEN_SPEC:
         accepted = replace(accepted, freeze=Freeze(FreezeReason.SPEC_BROKEN, "replica: unknown"))
         version = spec_version(accepted)
         facts = facts_of(
             report, fleet.spec_digest, freeze=stop_cause(accepted), spec_version=version
         )
         history = conditions_after(history, facts, NOW)
-    if trouble is Trouble.UNSEEN:
+    if problem is DaemonProblem.UNREACHABLE:
         error = Transient("ExpiredToken", "the secret has expired")
         last = PassReport(fleet.name, 2, NOW, 30, error=error)
         history = conditions_after(history, facts_of(last, fleet.spec_digest), NOW)
-    has_lease = trouble is not Trouble.HELD_ELSEWHERE
+    has_lease = problem is not DaemonProblem.HELD_ELSEWHERE
     found = FleetState(
         accepted, fleet.name, last, report, history, next_pass_at=NOW, has_lease=has_lease
     )

@@ -23,7 +23,7 @@ class Before:
     """The VMs and orphaned resources before a change, by name."""
 
     members: dict[str, InstanceRecord]
-    leftovers: dict[str, OrphanRecord] = field(default_factory=dict)
+    orphans: dict[str, OrphanRecord] = field(default_factory=dict)
 
     def active_members(self, ref: ScaleSetRef) -> set[str]:
         """Return the names of the managed VMs that were not being deleted."""
@@ -115,14 +115,14 @@ class RegionChecks:
             self._add(f"{call} was sent with {len(self._before.members)} VMs in the scale set")
 
     def _check_orphan_deletion(
-        self, fleet: Fleet, leftover: str, now: dict[str, InstanceRecord]
+        self, fleet: Fleet, orphan_id: str, now: dict[str, InstanceRecord]
     ) -> None:
         """A resource is deleted only if its managed VM was deleted, after half an hour, and without a hold or lock."""
         world = self._env.region.world
-        left = self._before.leftovers.get(leftover.lower())
-        if left is None or leftover.lower() in world.orphans:
+        left = self._before.orphans.get(orphan_id.lower())
+        if left is None or orphan_id.lower() in world.orphans:
             return
-        name = leftover.rpartition("/")[2]
+        name = orphan_id.rpartition("/")[2]
         if left.instance_id.rpartition("/")[2] in now:
             self._add(f"{name} was deleted although its VM exists")
         if left.instance_id.rpartition("/")[2] not in self._used[fleet.ref.id]:

@@ -29,7 +29,7 @@ from tests.harness.stories.story_setup import Environment, InitialVM, create_env
 PASSES_AT_MOST = 400
 """A story that has not ended by then is repeating itself."""
 
-_LOOKS = frozenset({"list", "names", "catalog", "leftovers"})
+_READS = frozenset({"list", "names", "catalog", "leftovers"})
 _TICK = 0.001
 """Minimum time between two rounds, because sums of fractions are not exact."""
 
@@ -215,7 +215,7 @@ class StoryRunner:
     async def on_call(self, call: str, turn: int) -> None:
         """Apply the events that are triggered by this call, and run the pass of the second process if it is due."""
         if (
-            call not in _LOOKS
+            call not in _READS
             and self._call_log.number + 1 == self._options.second_process_at
             and not self._second_process_ran
         ):

@@ -1,4 +1,4 @@
-"""What Prometheus would have of these processes if it went on like this for 90 minutes: failures go on being counted where there are some."""
+"""Print the series that Prometheus would have after 90 minutes if the failures of these processes continued."""
 
 import re
 import sys

@@ -1,4 +1,4 @@
-"""One subscription does not answer: connections are taken and nothing comes back. The other one is well."""
+"""One subscription does not answer: its requests hang. The other one works."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""What the custom roles of the template are called in two subscriptions of one tenant. A parameter counts as something that can be told apart."""
+"""What the custom roles of the template are called in two subscriptions of one tenant. A parameter counts as a difference."""
 
 import json
 import re

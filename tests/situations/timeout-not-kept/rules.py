@@ -1,4 +1,4 @@
-"""Azure takes connections and says nothing."""
+"""Azure accepts connections and does not answer."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Azure takes the deletion (202), and its operation fails a moment later: the VM stays, and the operation says why."""
+"""Azure accepts the deletion (202), and its operation fails a moment later: the VM stays, and the operation says why."""
 
 from collections.abc import Callable
 

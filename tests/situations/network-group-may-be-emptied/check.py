@@ -25,4 +25,4 @@ print(
     *re.findall(r"param (\w*[gG]roups?) array", texts["main.bicep"]),
 )
 if not any("/delete" not in one for one in joins):
-    print("whoever may join a subnet may delete what stands beside the network")
+    print("the role that joins subnets can also delete resources in their group")
