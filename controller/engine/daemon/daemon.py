@@ -91,7 +91,7 @@ class Daemon:
         self._deps = deps
         self._gate = gate
         self._observer = observer
-        self._workers = workers
+        self.workers = workers
         self._heartbeat_seconds = heartbeat_seconds
         self._specs: dict[str, AcceptedSpec] = {}
         self._read_sources: set[str] = set()
@@ -158,7 +158,7 @@ class Daemon:
         """Return why the workers make no progress, or None."""
         ended = [task for task in self._tasks if task.done()]
         if ended and not self._deps.store.view().stopping:
-            return f"{len(ended)} of {self._workers} workers have ended"
+            return f"{len(ended)} of {self.workers} workers have ended"
         now = self._deps.monotonic_clock.elapsed
         for key, since in self._started.items():
             # One heartbeat more than the timeout of a pass, because the pass gives a better report.
@@ -170,7 +170,7 @@ class Daemon:
         """Run until ``stop`` is set, then shut down. Return False if passes had to be cancelled."""
         self._tasks = [
             asyncio.create_task(self._supervise(f"worker {number}", self._work, stop))
-            for number in range(self._workers)
+            for number in range(self.workers)
         ]
         finished = asyncio.Event()
         fleet_lease, store = self._deps.fleet_lease, self._deps.store

@@ -158,7 +158,12 @@ class Service:
             host=self._state.host,
         )
         self.store.is_behind = lambda: self._watcher is not None and self._watcher.is_behind
-        self._log.line("started", version=version_of_this(), dry_run=self._settings.dry_run)
+        self._log.line(
+            "started",
+            version=version_of_this(),
+            dry_run=self._settings.dry_run,
+            workers=self.daemon.workers,
+        )
         self._notifier.ready("reading specs")
         stopping = asyncio.create_task(self._announce_stop(stop))
         searching = (

@@ -34,6 +34,7 @@ def test_daemon_from_start_to_end(tmp_path: Path) -> None:
     write_spec(tmp_path / "specs", "web", 3)
     with daemon(tmp_path, *FAST) as process:
         url = process.url()
+        assert process.event("started")["workers"] == 24
         process.event("pass", fleet="web", outcome="nothing to do")
         while (fleet := get_json(f"{url}/api/v1/fleets")["items"][0])["status"] != "Ready":
             process.event("pass", fleet="web")
