@@ -61,7 +61,9 @@ class Availability:
         """Why a VM is kept for availability; None if it may be deleted."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
         is_unseen = member.name in self.unseen
-        for pool, answer in _counts(self.pools[member.name], self.serving[member.name]):
+        # With its power state, it might count as certainly serving.
+        serves = Answer.YES if is_unseen else self.serving[member.name]
+        for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), self.desired[pool]
             if self.starting and pool is None and answer is Answer.UNKNOWN:
                 present -= self._starting_elsewhere(member.name)

@@ -215,3 +215,12 @@ def test_starting_pool_replaces_no_vm(blue: dict[str, Any], health: Health, dele
     old = [replace(one, pool="blue") for one in members_in({"1": 3}, **blue)]
     new = [replace(one, pool="green") for one in members_in({"1": 3}, first=4, health=health)]
     assert len(plan(fleet, observed([*old, *new]), Memory(), NOW).victims) == deleted
+
+
+def test_degraded_vm_does_not_replace_an_unseen_one() -> None:
+    """A VM is not deleted in favour of a degraded one just because Azure shows no power state for it."""
+    unseen = a_member(1, power_state=PowerState.UNKNOWN)
+    degraded = a_member(2, provisioning_state=ProvisioningState.FAILED)
+    for other, victims in ((degraded, []), (a_member(2), [unseen.name])):
+        seen = observed([unseen, other], locks=[a_lock(other.name)])
+        assert list(plan(a_fleet(1), seen, Memory(), NOW).victims) == victims
