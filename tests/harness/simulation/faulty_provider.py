@@ -51,7 +51,7 @@ class FaultyProvider(Middleware):
     ) -> ScaleSetSnapshot:
         """Observe the scale set, with read faults, and tell the invariant checker."""
 
-        async def look() -> ScaleSetSnapshot:
+        async def read() -> ScaleSetSnapshot:
             seen = await self.inner.observe(ref, names, leftovers)
             # As in the adapter, the time of an observation is that of the process.
             seen = replace(seen, observed_at=self._clock.now)
@@ -60,7 +60,7 @@ class FaultyProvider(Middleware):
             return self._with_read_faults(ref, seen, whole=names is None)
 
         what = "list" if names is None else ("leftovers" if leftovers else "named")
-        at, found = await self._read(what, ref, look, names or ())
+        at, found = await self._read(what, ref, read, names or ())
         self._world.checker.observation_received(self._process, ref, names, found, at)
         return found
 

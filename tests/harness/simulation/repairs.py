@@ -45,7 +45,8 @@ def repair_vms(world: World) -> None:
     region, now = world.region.world, world.now
     region.run_due_events()
     for record in list(region.vms):
-        failed_start = record.life.phase is Phase.START_FAILED and not record.eviction_policy
+        looks_evicted = record.eviction_policy == "Deallocate"
+        failed_start = record.life.phase is Phase.START_FAILED and not looks_evicted
         if record.life.phase is Phase.DEGRADED:
             region.begin(replace(record, problem=None), Phase.RUNNING, now)
         elif failed_start or (record.life.phase in _OFF and _is_waited_for(world, record)):

@@ -18,7 +18,7 @@ from tests.harness.simulation.spec_traits import Traits
 from tests.harness.simulation.world import simulate
 
 T = TypeVar("T")
-PATIENCE_SECONDS = 60.0
+LIMIT_SECONDS = 60.0
 """Time to shrink one seed: some hundred runs on an idle core."""
 
 _SHORTEST_SECONDS = 60.0
@@ -67,11 +67,11 @@ def broken_by(options: Options) -> Broken:
 
 
 def shrink(
-    options: Options, run: Run = broken_by, *, patience_seconds: float = PATIENCE_SECONDS
+    options: Options, run: Run = broken_by, *, limit_seconds: float = LIMIT_SECONDS
 ) -> Shrunken:
     """Shrink the options of a run. Options without a violation are returned unchanged."""
     clock = WallClock()
-    end = clock.elapsed + patience_seconds
+    end = clock.elapsed + limit_seconds
     search = _Search(run, Shrunken(options, run(options), 1))
     while search.found.broken.what and search.step(lambda: clock.elapsed < end):
         pass

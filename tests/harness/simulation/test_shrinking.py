@@ -38,7 +38,7 @@ def test_only_needed_faults_are_left() -> None:
     def run_it(options: Options) -> Broken:
         return Broken("I1", 500.0) if needed <= set(options.faults) else Broken("")
 
-    found = shrink(large_options(), run_it, patience_seconds=NO_LIMIT)
+    found = shrink(large_options(), run_it, limit_seconds=NO_LIMIT)
     assert set(found.options.faults) == needed
     assert len(needed) == 2
     assert found.options.seconds <= 501
@@ -62,7 +62,7 @@ def test_traits_are_removed_first() -> None:
     options = replace(
         large_options(), traits=Traits(quorum="Warn", pools=3, block=True, max_delete=2)
     )
-    found = shrink(options, run_it, patience_seconds=NO_LIMIT)
+    found = shrink(options, run_it, limit_seconds=NO_LIMIT)
     assert found.options.traits == Traits(pools=2)
     assert tried[1] == Traits()
     assert found.options.faults == {}
@@ -74,20 +74,20 @@ def test_other_violations_are_ignored() -> None:
     def run_it(options: Options) -> Broken:
         return Broken("I1" if options.fleets == 2 else "I4", 2400.0)
 
-    found = shrink(large_options(), run_it, patience_seconds=NO_LIMIT)
+    found = shrink(large_options(), run_it, limit_seconds=NO_LIMIT)
     assert found.broken.what == "I1"
     assert found.options.fleets == 2
 
 
 def test_time_is_limited() -> None:
     """Without any time left, the options are returned unchanged after one run."""
-    found = shrink(large_options(), lambda _: Broken("I1", 5.0), patience_seconds=0.0)
+    found = shrink(large_options(), lambda _: Broken("I1", 5.0), limit_seconds=0.0)
     assert (found.options, found.tried) == (large_options(), 1)
 
 
 def test_passing_options_are_not_shrunk() -> None:
     """Options without a violation are not shrunk."""
-    found = shrink(large_options(), lambda _: Broken(""), patience_seconds=NO_LIMIT)
+    found = shrink(large_options(), lambda _: Broken(""), limit_seconds=NO_LIMIT)
     assert (found.options, found.tried) == (large_options(), 1)
 
 
@@ -96,7 +96,7 @@ def test_planted_bug_is_shrunk() -> None:
     """With a planted bug, the shrunk options violate the same invariant with fewer faults in less time."""
     options = draw(SEED_OF_A_PLANTED_BUG)
     with planted("one-member-too-many"):
-        found = shrink(options, patience_seconds=20.0)
+        found = shrink(options, limit_seconds=20.0)
         assert found.broken.what
         assert broken_by(options).what == found.broken.what == broken_by(found.options).what
     print(f"{found.tried} runs tried\n{found.options.text}")
