@@ -119,7 +119,7 @@ def _first_approval(now: datetime) -> dict[str, str]:
 
 
 def _unavailable(memory: Memory) -> dict[str, str]:
-    return {tags.SCARCITY: unavailable_offerings.encode(memory)}
+    return {tags.UNAVAILABLE_SIZES: unavailable_offerings.encode(memory)}
 
 
 def _from_plan(plan: Plan) -> dict[str, str]:
@@ -136,5 +136,5 @@ def _from_plan(plan: Plan) -> dict[str, str]:
 
 def _without_empty(written: Mapping[str, str]) -> dict[str, str]:
     """Remove the tags of unavailable sizes and of replacements if they are empty. Empty tags of the spec stay."""
-    removed = {tags.SCARCITY, tags.LEAVING, tags.ROLLOUT}
+    removed = {tags.UNAVAILABLE_SIZES, tags.LEAVING, tags.ROLLOUT}
     return {name: value for name, value in written.items() if value or name not in removed}

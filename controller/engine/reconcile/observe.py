@@ -228,7 +228,7 @@ async def observe_members(
 def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> Memory:
     """Combine what this process remembers with the tags of the scale set and with failed or deleted VMs."""
     set_tags = observed.scale_set.tags if observed.scale_set else {}
-    known = unavailable_offerings.decode(set_tags.get(tags.SCARCITY), now)
+    known = unavailable_offerings.decode(set_tags.get(tags.UNAVAILABLE_SIZES), now)
     remembered = unavailable_offerings.remember(memory or Memory(), known, now)
     learned = unavailable_offerings.learn_from_failures(remembered, observed, now)
     pending = pending_deletions.remember(learned, observed, now)

@@ -387,9 +387,7 @@ def test_failed_deletion_is_not_replaced_twice(state: dict[str, Any], creates: i
 
 @pytest.mark.parametrize("hold", [None, Hold("evenkeel", "", LATER)])
 @pytest.mark.parametrize(("quota", "helps"), [(6, True), (0, False)])
-def test_held_vms_using_quota_are_named(
-    hold: Hold | None, quota: int, *, helps: bool
-) -> None:
+def test_held_vms_using_quota_are_named(hold: Hold | None, quota: int, *, helps: bool) -> None:
     """If VMs that were deallocated together use the quota of their replacements, the plan says what to do."""
     members = [replace(a_member(n, str(n), **EVICTED), hold=hold) for n in (1, 2, 3)]
     seen = observed(members, catalog=a_catalog({"lowPriorityCores": (quota, 6)}))

@@ -86,7 +86,7 @@ def test_tags_with_reservation(
     written = with_reservation(fleet, seen, planned(fleet, seen), Memory(), NOW)
     assert (written[tags.SERIALS], written.get(tags.REQUESTED)) == (serials, asked)
     assert written[tags.RESERVED_AT] == "2026-11-21T12:00:00+00:00"
-    assert tags.SCARCITY not in written
+    assert tags.UNAVAILABLE_SIZES not in written
 
 
 @pytest.mark.parametrize(("floor", "name"), [(1, "web"), (3, "shop")])
@@ -95,7 +95,7 @@ def test_open_serials_keep_old_fleet_name(floor: int, name: str) -> None:
     fleet, seen = a_fleet(4, name="shop"), an_observation((1,), floor, 3)
     written = with_reservation(fleet, seen, planned(fleet, seen), WITH_UNAVAILABLE, NOW)
     assert written[tags.FLEET] == name
-    assert written[tags.SCARCITY].startswith("1/D2s_v5/S/Z/")
+    assert written[tags.UNAVAILABLE_SIZES].startswith("1/D2s_v5/S/Z/")
 
 
 def test_other_tags_are_kept() -> None:
@@ -162,12 +162,12 @@ def test_unavailable_sizes_are_written_and_removed() -> None:
     made = planned(fleet, seen)
     written = after_pass(fleet, seen, made, WITH_UNAVAILABLE, never_created=frozenset(), now=NOW)
     assert written is not None
-    assert tags.SCARCITY in written
+    assert tags.UNAVAILABLE_SIZES in written
     assert seen.scale_set is not None
     later = replace(seen, scale_set=replace(seen.scale_set, tags=written))
     removed = after_pass(fleet, later, made, Memory(), never_created=frozenset(), now=NOW)
     assert removed is not None
-    assert tags.SCARCITY not in removed
+    assert tags.UNAVAILABLE_SIZES not in removed
 
 
 @pytest.mark.parametrize(

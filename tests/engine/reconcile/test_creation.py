@@ -199,7 +199,7 @@ def test_failed_creation_excludes_its_zone() -> None:
     done = run(all_passes(web(3), provider))
     zones = sorted(str(found.zone) for found in provider.region.world.vms.members(REF))
     assert zones in (["1", "1", "3"], ["1", "3", "3"])
-    assert "2/D2s_v5/R/Z2+" in set_tags(provider)[tags.SCARCITY]
+    assert "2/D2s_v5/R/Z2+" in set_tags(provider)[tags.UNAVAILABLE_SIZES]
     assert done.reports[0].plan is not None
 
 

@@ -145,7 +145,7 @@ def test_failed_observation_changes_nothing(error: CallFailure) -> None:
 def test_refused_sizes_are_remembered() -> None:
     """Refusals in the tags are added to those that this process knows; expired ones are forgotten."""
     end = format(int((NOW + timedelta(minutes=5)).timestamp()), "x")
-    group: ScaleSet = replace(a_scale_set(), tags={tags.SCARCITY: f"2/D2s_v5/R/N/{end}"})
+    group: ScaleSet = replace(a_scale_set(), tags={tags.UNAVAILABLE_SIZES: f"2/D2s_v5/R/N/{end}"})
     gone = UnavailableOffering("1", D2S, Priority.SPOT, NOW, "SkuNotAvailable")
     known = update_memory(observed((a_member(1),), scale_set=group), Memory((gone,)), NOW)
     assert [(one.zone, one.size, one.priority) for one in known.unavailable] == [

@@ -131,7 +131,7 @@ class TracedLeases:
         await self._send("release", lambda: self.inner.release(name, token=token))
 
     async def list_leases(self) -> Sequence[LeaseRecord]:
-        return await self._send("look", self.inner.list_leases)
+        return await self._send("list", self.inner.list_leases)
 
     async def forget(self, name: str) -> None:
         await self._send("forget", lambda: self.inner.forget(name))

@@ -39,7 +39,7 @@ class FaultyLeases:
         await self._call("release", name, lambda: self.world.table.release(name, token))
 
     async def list_leases(self) -> Sequence[LeaseRecord]:
-        return await self._call("look", "", lambda: list(self.world.table.records()))
+        return await self._call("list", "", lambda: list(self.world.table.records()))
 
     async def forget(self, name: str) -> None:
         await self._call("forget", name, lambda: self.world.table.forget(name))
