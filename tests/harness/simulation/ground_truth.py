@@ -141,6 +141,7 @@ class GroundTruth:
     def reset_names(self) -> None:
         """Forget all names after everything was deleted by others, because serial numbers start again."""
         self.deleted_by.clear()
+        self.without_extensions.clear()
         self.fleet_views.clear()
         self.names_reset = True
 

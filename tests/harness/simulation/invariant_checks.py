@@ -209,6 +209,7 @@ class InvariantChecker(GroundTruth):
             deletions.only_empty_sets_deleted(self, change, before)
             # A new scale set of the same name starts with new serial numbers (decision 0030).
             own = f"{change.ref.name.lower()}-"
+            self.without_extensions -= {n for n in self.without_extensions if n.startswith(own)}
             self.deleted_by = {
                 name: who for name, who in self.deleted_by.items() if not name.startswith(own)
             }
