@@ -217,7 +217,7 @@ def test_starting_pool_replaces_no_vm(blue: dict[str, Any], health: Health, dele
     assert len(plan(fleet, observed([*old, *new]), Memory(), NOW).victims) == deleted
 
 
-def test_degraded_vm_does_not_replace_an_unseen_one() -> None:
+def test_degraded_vm_replaces_no_unseen_one() -> None:
     """A VM is not deleted in favour of a degraded one just because Azure shows no power state for it."""
     unseen = a_member(1, power_state=PowerState.UNKNOWN)
     degraded = a_member(2, provisioning_state=ProvisioningState.FAILED)

@@ -14,6 +14,7 @@ from controller.engine.daemon.work_queue import QueueEntry, WorkQueue
 from controller.engine.system.clock import LoopClock
 from providers.simulated.model.clock import VirtualClock
 from tests.harness.builders import NOW
+from tests.harness.thorough import one_in
 from tests.harness.virtual_time import run_in_time_of
 
 if TYPE_CHECKING:
@@ -224,7 +225,8 @@ def test_removed_key_is_not_returned() -> None:
     assert run(story()) == (["b"], False)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", one_in(4, range(4)))
 def test_no_fleet_starves(seed: int) -> None:
     """With many changes and slow failing fleets, every fleet gets a worker within a limited time."""
     print(f"seed {seed}")

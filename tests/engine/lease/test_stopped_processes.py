@@ -22,13 +22,13 @@ from tests.engine.lease.stopped_processes import (
     pause_daemon_during_deletion,
     pause_during_deletion,
 )
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from pathlib import Path
 
     from tests.engine.lease.stopped_processes import LeaseSetup, Result
-    from tests.harness.thorough import one_in
 from tests.harness.fakes.azurite import Azurite
 
 T = TypeVar("T")
@@ -67,7 +67,7 @@ def test_process_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> N
 
 @pytest.mark.slow(seconds=60)
 def test_daemon_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> None:
-    """The same with two ``evenkeel run``, in ``make thorough`` also three: the paused one records no further intent in its audit trail."""
+    """The same with two or three ``evenkeel run``: the paused one records no further intent in its audit trail."""
 
     def story(count: str, folder: Path) -> Result:
         with lease_setup(azurite, folder, SECONDS) as setup:

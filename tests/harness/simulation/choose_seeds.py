@@ -102,7 +102,9 @@ def main() -> int:
             print(f"{times:4} of these runs show: {what}")
     missing = not_covered(shown)
     print(f"never happened in {len(ran)} runs: {', '.join(missing) or 'nothing'}")
-    print(f"{len(kept)} of {len(ran)} runs: {kept}")
+    # The test ends when it has seen everything, so a set that is enough comes first.
+    enough = cover([found for found in ran if found.seed in kept], runs=1)
+    print(f"{len(kept)} of {len(ran)} runs: {tuple(dict.fromkeys((*enough, *kept)))}")
     return 1 if missing else 0
 
 

@@ -60,7 +60,7 @@ def test_every_crash_on_old_lists(story: Story) -> None:
 @pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
 def test_second_process_at_every_change(story: Story) -> None:
     """A pass of a second process before any change does no harm, although the VMs may be in other zones."""
-    for number in one_in(8, range(1, run_story(story).call_log.number + 1)):
+    for number in one_in(16, range(1, run_story(story).call_log.number + 1)):
         result = run_story(story, RunOptions(second_process_at=number, stale_seconds=LAG))
         assert (result.violations, result.over, result.idle) == ([], True, True), (
             f"at call {number}"
