@@ -131,6 +131,23 @@ def record(log: EventLog, events: Iterable[Event], now: datetime) -> EventLog:
     return builder.build(now)
 
 
+def rename_fleets(log: EventLog, names: Mapping[str, str]) -> EventLog:
+    """Move the events of fleets to their new names, as when ``web`` becomes ``web-rg/web`` beside a second ``web``."""
+
+    def renamed(one: LoggedEvent) -> LoggedEvent:
+        fleet = names.get(one.event.fleet, one.event.fleet)
+        return replace(one, event=replace(one.event, fleet=fleet))
+
+    if not names:
+        return log
+    entries: dict[_Key, Entry] = {}
+    for key, entry in log.entries.items():
+        counted = renamed(entry.counted)
+        published = renamed(entry.published) if entry.published else None
+        entries[counted.event.fleet, counted.event.subject, *key[2:]] = Entry(counted, published)
+    return replace(log, entries=entries)
+
+
 def _is_outdated(log: EventLog, now: datetime) -> bool:
     """Whether the log has something to remove."""
     return (

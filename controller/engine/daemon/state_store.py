@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypedDict, Unpack
 from controller.core.desired import without_spec
 from controller.core.desired.accepted_specs import FreezeReason
 from controller.core.desired.labels import forms_of, unique_labels
-from controller.core.report.event_log import EventLog, record
+from controller.core.report.event_log import EventLog, record, rename_fleets
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -220,6 +220,8 @@ class StateStore:
         """Replace the accepted specs. The state of known fleets is kept; fleets without an accepted spec are removed."""
         known = self._fleets
         labels = unique_labels({one.key: one.name for one in accepted.specs})
+        pairs = ((state.label, labels.get(key, state.label)) for key, state in known.items())
+        self._log = rename_fleets(self._log, {old: new for old, new in pairs if old != new})
         self._fleets = {
             one.key: replace(known[one.key], accepted_spec=one, label=labels[one.key])
             if one.key in known
