@@ -20,6 +20,7 @@ from controller.core.model.serials import (
     seen_names,
     serial_of,
 )
+from controller.core.model.unclaimed import find_unclaimed
 from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
@@ -109,9 +110,11 @@ def remember(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     """
     window = read_open_serials(fleet, observed)
     complete = memory.all_known_below is not None or orphans.all_members_present(fleet, observed)
+    # VMs that have lost their tags count against creations, so a list without them must not be believed either.
+    unclaimed = find_unclaimed(fleet, observed, window, observed.observed_at)
     return replace(
         memory,
-        members=tuple(member.name for member in observed.owned),
+        members=tuple(member.name for member in (*observed.owned, *unclaimed)),
         created=seen_names(fleet, observed, memory.created),
         answered_creates=tuple(name for name in memory.answered_creates if window.is_open(name)),
         all_known_below=window.serials.floor if complete else None,

@@ -137,3 +137,11 @@ def test_closed_serials_are_forgotten() -> None:
     memory = Memory(created=names(3, 4), answered_creates=names(3, 6))
     after = remember(a_fleet(3), seen, memory)
     assert (after.created, after.answered_creates) == (names(4, 5), names(6))
+
+
+def test_vm_without_tags_is_remembered() -> None:
+    """A VM that has lost its tags is read by name when a later list lacks it."""
+    short = listed(1, floor=3)
+    whole = replace(short, members=(*short.members, a_member(2, owned=False)))
+    memory = remember(a_fleet(2), whole, Memory())
+    assert names_to_read(a_fleet(2), short, memory) == names(2)
