@@ -104,6 +104,11 @@ async def _observe_and_send(
         if outdated:
             unsent = tuple(not_sent(Verb.DELETE, name, outdated) for name in names)
             return _postpone(work, progress, fresh, unsent)
+    # The last read may have waited for a Retry-After time, while other VMs were lost. They are counted again only once,
+    # so that a fleet still shrinks if all reads are slow.
+    now = work.clock.now
+    if not others and deletion_check.members_to_count(work.plan, work.observed, names, now):
+        return await _observe_and_send(work, progress, names)
     return await _send_confirmed(work, progress, fresh, names, counted_at)
 
 
@@ -191,15 +196,15 @@ async def _delete_singly(
         rest = names[position:]
         if progress.stopped:
             return progress.with_outcomes(*(not_sent(Verb.DELETE, left, _STOPPED) for left in rest))
-        if position and deletion_check.is_count_outdated(
-            work.plan, work.observed, rest, counted_at, work.clock.now
-        ):
-            return progress.with_outcomes(
-                *(not_sent(Verb.DELETE, left, _OLD_COUNT) for left in rest)
-            )
         try:
             # Each request takes a while, so the next VM may have a new hold or lock.
             fresh = await _observe(work, (name,)) if position else fresh
+            if position and deletion_check.is_count_outdated(
+                work.plan, work.observed, rest, counted_at, work.clock.now
+            ):
+                return progress.with_outcomes(
+                    *(not_sent(Verb.DELETE, left, _OLD_COUNT) for left in rest)
+                )
             why = _refusal(work, fresh, name)
             if why:
                 progress = progress.with_outcomes(
