@@ -13,8 +13,8 @@ from tests.harness.simulation.world import failure_report, simulate
 
 # fmt: off
 CHOSEN = (
-    82, 108, 148, 197, 202, 232, 247, 263, 271, 281, 360, 381, 384, 408, 463, 469, 488, 556, 573, 575,
-    582, 602, 620, 698, 707, 731, 750, 770, 775, 795, 796, 819, 838, 859, 919, 923, 958, 993,
+    108, 148, 191, 197, 247, 263, 271, 281, 360, 381, 384, 408, 556, 573, 575, 582, 698, 731, 732,
+    795, 919, 958, 202, 232, 469, 488, 602, 609, 620, 707, 750, 796, 838, 993,
 )
 # fmt: on
 """Seeds that show every event at least once; ``python -m tests.harness.simulation.choose_seeds`` finds such seeds. When the
