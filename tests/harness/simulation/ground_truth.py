@@ -142,7 +142,9 @@ class GroundTruth:
         """Forget all names after everything was deleted by others, because serial numbers start again."""
         self.deleted_by.clear()
         self.without_extensions.clear()
-        self.fleet_views.clear()
+        # Processes still act on what they have read.
+        for key, view in self.fleet_views.items():
+            self.fleet_views[key] = FleetView(view.read_by_name, view.locks_at, view.locks_known)
         self.names_reset = True
 
     def forget_ended_processes(self) -> None:

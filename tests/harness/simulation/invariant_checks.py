@@ -56,8 +56,11 @@ class InvariantChecker(GroundTruth):
     ) -> None:
         """An observation has reached the region. If it covers all VMs, remember them as counted by the process."""
         there = frozenset(one.name for one in self.active_members(ref))
-        if names is None or there <= set(names):
-            view = self.view(process, ref)
+        view = self.view(process, ref)
+        # A read of the victims alone is no count, even if others have just deleted all other VMs.
+        lost = view.counted - there - set(names or ())
+        is_recent = self.world.now - view.counted_at <= deletions.OBSERVATION_SECONDS
+        if names is None or (there <= set(names) and not (lost and is_recent)):
             view.counted_at, view.counted = self.world.now, there
 
     def pass_started(self, process: Process, ref: ScaleSetRef) -> None:

@@ -15,7 +15,7 @@ from controller.core.model.phase import NOT_SERVING, Phase, classify
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Reason, Tag
 from controller.core.scale.victim_reasons import UNANSWERED
-from providers.base import LockLevel
+from providers.base import LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
@@ -64,9 +64,23 @@ def violations(
             not report.memory.unavailable
             and not report.memory.half_open
             and traits.is_plainly_spread
+            and not _all_serving_are_needed(seen, part, traits)
         ):
             found += [("spread", words) for words in spread_is_even(seen, part)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
+
+
+def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
+    """Whether a scale-in has to keep every VM that serves, which comes before an even spread."""
+
+    def serves(one: Member) -> bool:
+        states = [extension.state for extension in one.instance.extensions or ()]
+        is_set_up = not traits.extension or one.adopted or ProvisioningState.SUCCEEDED in states
+        is_on = one.instance.power_state is PowerState.RUNNING
+        return is_on and is_set_up and _phase(observed, one) is Phase.RUNNING
+
+    serving, lost = {one.name for one in observed.owned if serves(one)}, _scale_in_victims(plan)
+    return bool(lost) and not lost & serving and 0 < len(serving) <= plan.desired
 
 
 def _pools(

@@ -223,8 +223,8 @@ BUGS: Mapping[str, Bug] = {
         annotation_changes,
     ),
     "orphans-never-deleted": Bug(
-        "orphaned resources are never deleted",
-        ((orphan_deletion, "plan_cleanup", lambda *_: None),),
+        "orphaned resources are marked and never deleted",
+        ((orphan_deletion, "_deletions_allowed", lambda *_: 0),),
         Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
     ),
     # Clocks, leases and the lease check.
