@@ -390,7 +390,12 @@ class World:
         self.heal()
         began = self.now
         repair = asyncio.get_running_loop().call_later(REPAIR_SECONDS, repairs.repair_vms, self)
-        converged = await self._until(self.is_converged, self.bound_seconds())
+        end = began + self.bound_seconds()
+        converged = await self._until(self.is_converged, 2 * REPAIR_SECONDS)
+        while not converged and self.now < end and not self.finished.is_set():
+            # Each approval is valid once, so a fleet can wait for several in a row.
+            self.approve_specs()
+            converged = await self._until(self.is_converged, min(REPAIR_SECONDS, end - self.now))
         repair.cancel()
         if not converged and not self.record.violations:
             self._report_all("I18", convergence.reverted_spec_applied(self.checker))
