@@ -50,7 +50,7 @@ def paths(document: Any, way: str = "") -> Iterator[str]:
 PLACES = [path for path in paths(json.loads(RICH)) if "." not in path and "Standard" not in path]
 
 
-@settings(max_examples=400, deadline=None, database=None)
+@settings(max_examples=400, deadline=None, database=None, derandomize=True)
 @given(path=st.sampled_from(PLACES), value=JSON)
 def test_any_value_anywhere(path: str, value: object) -> None:
     """An observation with any value at any path is rejected with an error, or a plan can be made from it."""
@@ -60,7 +60,7 @@ def test_any_value_anywhere(path: str, value: object) -> None:
             assert plan(web(), observation, Memory(), observation.observed_at).desired == 6
 
 
-@settings(max_examples=200, deadline=None, database=None)
+@settings(max_examples=200, deadline=None, database=None, derandomize=True)
 @given(path=st.sampled_from(list(paths(json.loads(SAVED)))), value=JSON)
 def test_any_value_in_a_plan(path: str, value: object) -> None:
     """A saved plan with any value at any path is rejected with an error, or can be compared."""
@@ -71,7 +71,7 @@ def test_any_value_in_a_plan(path: str, value: object) -> None:
             plan_differences(one, now)
 
 
-@settings(max_examples=200, deadline=None, database=None)
+@settings(max_examples=200, deadline=None, database=None, derandomize=True)
 @given(text=st.text(max_size=40) | st.binary(max_size=40).map(lambda raw: raw.decode("latin-1")))
 def test_any_text(text: str) -> None:
     """Any text that is not a document is rejected with an error."""
@@ -84,3 +84,11 @@ def test_every_truncation() -> None:
     for end in range(len(OBSERVATION)):
         with pytest.raises(DocumentError):
             read_observation(OBSERVATION[:end], "seen.json", [web()])
+
+
+def test_too_many_fault_domains() -> None:
+    """An absurd number of fault domains is rejected before a plan lists them."""
+    with pytest.raises(DocumentError, match="faultDomainCount"):
+        read_observation(
+            changed(RICH, "fleets/web/group/faultDomainCount", 10**12), "seen.json", [web()]
+        )

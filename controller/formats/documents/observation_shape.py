@@ -40,6 +40,8 @@ _FIRST_YEAR, _LAST_YEAR = 1970, 2199
 
 _MAX_OPEN_SERIALS = 10_000
 """Ten times the size limit of a scale set. Each open number is looked up, so a typing error must not take forever."""
+_MAX_FAULT_DOMAINS = 100
+"""Far more than Azure has. A plan lists every fault domain, so a typing error must not fill the memory."""
 
 
 def _plausible(moment: datetime) -> datetime:
@@ -164,7 +166,7 @@ class GroupShape(Shape):
     etag: str = ""
     provisioning_state: ProvisioningState = ProvisioningState.SUCCEEDED
     zones: tuple[Text, ...] = ()
-    fault_domain_count: Annotated[int, Field(ge=1)] = 1
+    fault_domain_count: Annotated[int, Field(ge=1, le=_MAX_FAULT_DOMAINS)] = 1
     tags: dict[str, str] = Field(default_factory=dict)
     flexible: bool = True
     single_placement_group: bool = False
