@@ -38,6 +38,18 @@ from providers.catalog import (
     SubnetFacts,
 )
 from providers.moved import forward
+from providers.operations import (
+    InstallExtension,
+    InstallPatches,
+    Operation,
+    PowerOperation,
+    RemoveExtension,
+    SetUserData,
+    SingleDelete,
+    SweepOperation,
+    TagChange,
+    TrafficChange,
+)
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -49,7 +61,9 @@ __all__ = [
     "Extension",
     "Failure",
     "Health",
+    "ImageReader",
     "InstallExtension",
+    "InstallPatches",
     "Instance",
     "InstanceRequest",
     "Json",
@@ -68,16 +82,20 @@ __all__ = [
     "Provider",
     "ProvisioningState",
     "Quota",
+    "RemoveExtension",
     "ScaleSet",
     "ScaleSetLister",
     "ScaleSetRef",
     "ScaleSetRequest",
     "ScaleSetSnapshot",
+    "SetUserData",
     "SingleDelete",
     "SizeFacts",
     "SubnetFacts",
     "SweepOperation",
     "TagChange",
+    "TrafficChange",
+    "TrafficControl",
     "balancer_of",
 ]
 
@@ -190,6 +208,9 @@ class Instance:
         extensions: Empty if it has none; None if the cloud does not show them.
         owned_resources: Those of ``resources`` that the cloud deletes together with it, by their delete options.
         deletion_failure: Why its last deletion failed after the cloud had accepted it, as far as this process knows.
+        image_version: The exact version of the image that it was created from; None if unknown.
+        maintenance_until: Until when its owner may start a planned maintenance of its host; None if none is offered.
+        is_patching: Whether updates of its guest are being installed.
     """
 
     name: str
@@ -209,6 +230,9 @@ class Instance:
     extensions: tuple[Extension, ...] | None = None
     owned_resources: tuple[str, ...] = ()
     deletion_failure: Failure | None = None
+    image_version: str | None = None
+    maintenance_until: datetime | None = None
+    is_patching: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -352,50 +376,6 @@ class InstanceRequest:
     identity_ids: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class TagChange:
-    """Set these tags on one resource and keep all others. The value None removes a tag."""
-
-    tags: Mapping[str, str | None]
-
-
-@dataclass(frozen=True, slots=True)
-class SingleDelete:
-    """Delete one instance or orphaned resource with a request of its own.
-
-    Azure refuses it if there is a lock (``Locked``), which it may not do for a batch deletion. Other changes of the
-    scale set do not cancel it. Deleting what does not exist or is being deleted succeeds.
-    """
-
-
-@dataclass(frozen=True, slots=True)
-class InstallExtension:
-    """Install an extension on a running instance, or install it again.
-
-    ``document`` is the ARM ``properties`` of the extension. It may contain secrets, so ``repr`` leaves it out. If the
-    installation fails, the instance keeps running.
-    """
-
-    name: str
-    document: Document = field(repr=False)
-
-
-class PowerOperation(StrEnum):
-    """Power operations on an instance that continues to exist."""
-
-    START = "start"
-    POWER_OFF = "powerOff"
-    DEALLOCATE = "deallocate"
-    RESTART = "restart"
-    REDEPLOY = "redeploy"
-    REIMAGE = "reimage"
-    PERFORM_MAINTENANCE = "performMaintenance"
-
-
-Operation: TypeAlias = TagChange | SingleDelete | InstallExtension | PowerOperation
-SweepOperation: TypeAlias = TagChange | SingleDelete
-
-
 _POOL = "/backendaddresspools/"
 
 
@@ -483,6 +463,30 @@ class ScaleSetLister(Protocol):
 
     async def scale_sets(self, subscription: str) -> Mapping[ScaleSetRef, Mapping[str, str]]:
         """Return the tags of each scale set that the identity may read."""
+        ...
+
+
+@runtime_checkable
+class TrafficControl(Protocol):
+    """A provider that can take instances out of load balancers. Providers need not have these methods."""
+
+    async def traffic(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> Mapping[str, bool]:
+        """Return whether a backend pool may send new connections to each of these instances that is in it, by name."""
+        ...
+
+    async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
+        """Change one backend pool with one request that overwrites no change by others."""
+        ...
+
+
+@runtime_checkable
+class ImageReader(Protocol):
+    """A provider that can look up images. Providers need not have this method."""
+
+    async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
+        """Whether instances can be created from an ARM ``imageReference``; None if that cannot be read."""
         ...
 
 

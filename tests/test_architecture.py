@@ -33,6 +33,7 @@ LEAVES = (
     "errors",
     "leases",
     "moved",
+    "operations",
     "regions",
     "token_bucket",
 )
@@ -74,7 +75,7 @@ BELOW: dict[str, set[str]] = {
     },
     **{f"providers.{name}": set() for name in LEAVES},
     PRIVATE: set(),
-    "providers.base": {"providers.catalog"},
+    "providers.base": {"providers.catalog", "providers.operations"},
     "providers.azure_errors": {"providers.errors"},
     "providers.middleware": {"providers.base"},
     "providers.released_names": {"providers.base"},

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from datetime import datetime
+    from datetime import datetime, time, tzinfo
 
     from providers.base import Document, ScaleSetRef
 
@@ -67,7 +67,7 @@ class DeletionPolicy(StrEnum):
 
 
 class Process(StrEnum):
-    """Processes that a spec can suspend. Rebalance is not implemented yet."""
+    """Processes that a spec can suspend."""
 
     CREATE = "create"
     DELETE = "delete"
@@ -75,6 +75,38 @@ class Process(StrEnum):
     REPAIR = "repair"
     REBALANCE = "rebalance"
     SWEEP = "sweep"
+    MAINTENANCE = "maintenance"
+
+
+class Action(StrEnum):
+    """What is done with a VM. Specs can name the first five."""
+
+    REPLACE = "Replace"
+    RESTART = "Restart"
+    REDEPLOY = "Redeploy"
+    PERFORM_MAINTENANCE = "PerformMaintenance"
+    INSTALL_PATCHES = "InstallPatches"
+    UPDATE = "Update"
+    REIMAGE = "Reimage"
+    START = "Start"
+    STOP = "Stop"
+    DEALLOCATE = "Deallocate"
+    DRAIN = "Drain"
+
+
+class OnFailure(StrEnum):
+    """What a rollout does if its new VMs fail."""
+
+    ROLLBACK = "Rollback"
+    PAUSE = "Pause"
+
+
+class ReplacePolicy(StrEnum):
+    """Whether a rollout replaces VMs, or changes them in place."""
+
+    WHERE_NEEDED = "WhereNeeded"
+    ALWAYS = "Always"
+    NEVER = "Never"
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +162,7 @@ class Template:
     ``extensions`` (child resources in installation order) and ``plan`` (next to ``properties`` in
     the PUT request). ``fingerprint`` is ``v1:`` and a digest of the document, in which the letter
     case of ARM ids does not matter. ``exact_fingerprint`` is the digest with the ids as written, which
-    the first version stored.
+    the first version stored. ``earlier_fingerprints`` are those that other earlier versions computed.
     """
 
     document: Document
@@ -138,6 +170,15 @@ class Template:
     os: str = "Linux"
     identity_ids: tuple[str, ...] = ()
     exact_fingerprint: str = ""
+    earlier_fingerprints: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class PoolVersion:
+    """What a rollout changes: the template and the sizes of a pool."""
+
+    template: Template
+    sizes: tuple[SizeChoice, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,10 +274,40 @@ class Share:
 
 @dataclass(frozen=True, slots=True)
 class UpdateStep:
-    """A part of the VMs that is replaced, and must serve for a while before others are."""
+    """A part of the VMs that is replaced, and must serve for a while before others are.
+
+    ``gate`` names a hook that must agree, too.
+    """
 
     members: Share
     bake_minutes: int
+    gate: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class WeeklyWindow:
+    """A time of day on some days of the week, 0 being Monday. It ends on the next day unless ``end`` is after ``start``."""
+
+    days: frozenset[int]
+    start: time
+    end: time
+    zone: tzinfo
+
+
+@dataclass(frozen=True, slots=True)
+class Period:
+    """The time from ``start`` until just before ``end``."""
+
+    start: datetime
+    end: datetime
+
+
+@dataclass(frozen=True, slots=True)
+class Windows:
+    """When serving VMs may be disrupted. Without ``allow``, that is always; ``deny`` takes precedence."""
+
+    allow: tuple[WeeklyWindow | Period, ...] = ()
+    deny: tuple[WeeklyWindow | Period, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,20 +315,54 @@ class Update:
     """How VMs are replaced: how many at a time, and in which steps after an edit of their template.
 
     ``max_unavailable`` None: no VM may be missing, unless there is no room for additional ones. ``rolling``: an edit
-    replaces VMs.
+    replaces VMs. ``is_given``: the spec has the block.
     """
 
     max_surge: Share = Share(10, is_percentage=True)
     max_unavailable: Share | None = None
     steps: tuple[UpdateStep, ...] = ()
     rolling: bool = False
+    is_given: bool = False
+    windows: Windows | None = None
+    progress_deadline_minutes: int = 20
+    on_failure: OnFailure = OnFailure.ROLLBACK
+    expire_after_days: int | None = None
+    per_hour: int | None = None
+    replace: ReplacePolicy = ReplacePolicy.WHERE_NEEDED
 
 
 @dataclass(frozen=True, slots=True)
 class Repair:
-    """Unhealthy VMs are replaced after this time."""
+    """What is tried with an unhealthy VM, in this order, and how long it may be unhealthy before each attempt."""
 
     grace_minutes: int
+    actions: tuple[Action, ...] = (Action.REPLACE,)
+
+
+@dataclass(frozen=True, slots=True)
+class Drain:
+    """How a VM is taken out of service. ``waits``: it is kept after the timeout if that is not complete."""
+
+    timeout_minutes: int = 10
+    hooks: tuple[str, ...] = ()
+    waits: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Rebalance:
+    """VMs are moved to other zones, and back to Spot, when the fleet has not changed for a while."""
+
+    cooldown_minutes: int = 60
+    return_to_spot: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class FleetOperation:
+    """An action that is taken once on each VM. ``members`` are names of VMs; None means all."""
+
+    id: str
+    action: Action
+    members: tuple[str, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -324,6 +429,9 @@ class Fleet:
     manage_locks: bool = False
     update: Update = field(default_factory=Update)
     repair: Repair | None = None
+    drain: Drain | None = None
+    rebalance: Rebalance | None = None
+    operations: tuple[FleetOperation, ...] = ()
     label: str = field(default="", compare=False)
 
     @property

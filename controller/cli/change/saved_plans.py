@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from controller.cli.change.scale_set_tags import failure_code
 from controller.cli.terminal.exit_codes import CommandError
 from controller.engine.reconcile.reconciler import apply_plan, reconcile_once
-from controller.engine.reconcile.replay import replay
+from controller.engine.setup.replay import replay
 from controller.formats.documents.observation import read_observation
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.documents.reading import DocumentError

@@ -16,11 +16,12 @@ from typing import TYPE_CHECKING
 from controller.core.model.steps import Prevented
 from controller.core.report.rollout_notes import PROGRESS_DEADLINE
 from controller.core.report.spec_match import will_change
-from controller.engine.reconcile.deadline import Deadline
+from controller.engine.gate.deadline import Deadline
 from controller.engine.reconcile.other_fleets import fleets_of_command
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import Verdict
 from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.services.interfaces import NO_SERVICES, Services
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -75,6 +76,7 @@ async def converge(
     timeout_seconds: float,
     on_pass: Callable[[PassReport], None],
     wrap_provider: ProviderWrapper | None = None,
+    services: Services = NO_SERVICES,
 ) -> Convergence:
     """Make passes until each fleet is converged or stuck, or until the timeout.
 
@@ -98,6 +100,7 @@ async def converge(
             number=history.rounds,
             wrap_provider=wrap_provider,
             others=others,
+            services=services,
         )
         for report in reports:
             history.note(report)

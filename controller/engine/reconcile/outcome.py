@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.engine.services.interfaces import NO_SERVICES, Services
 from providers.errors import PRECONDITION_FAILED, Conflict, LeaseLost, NotRecorded, Throttled
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ class ExecutionContext:
     plan: Plan
     provider: Provider
     clock: Clock
+    services: Services = NO_SERVICES
 
 
 @dataclass(frozen=True, slots=True)

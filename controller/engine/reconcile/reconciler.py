@@ -26,6 +26,7 @@ from controller.engine.reconcile.other_fleets import OtherFleets, fleets_of_comm
 from controller.engine.reconcile.outcome import ExecutionContext
 from controller.engine.reconcile.pass_report import Incident, PassReport
 from controller.engine.reconcile.protected_members import without_protected
+from controller.engine.services.interfaces import NO_SERVICES, Services
 from providers.errors import ProviderError, Throttled
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
     number: int = 1,
     wrap_provider: ProviderWrapper | None = None,
     others: OtherFleets | None = None,
+    services: Services = NO_SERVICES,
 ) -> PassReport:
     """Make one pass over one fleet. ``dry_run``: only observe and plan.
 
@@ -80,7 +82,9 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
     return (
         planned
         if dry_run
-        else await apply_plan(fleet, planned, provider, clock, wrap_provider=wrap_provider)
+        else await apply_plan(
+            fleet, planned, provider, clock, wrap_provider=wrap_provider, services=services
+        )
     )
 
 
@@ -91,6 +95,7 @@ async def apply_plan(
     clock: Clock,
     *,
     wrap_provider: ProviderWrapper | None = None,
+    services: Services = NO_SERVICES,
 ) -> PassReport:
     """Execute the plan of a dry run, and nothing else. Nothing is raised.
 
@@ -101,7 +106,7 @@ async def apply_plan(
         return started
     through = provider if wrap_provider is None else wrap_provider(fleet, planned, provider)
     existing = as_it_exists(fleet, planned.observed.scale_set)
-    work = ExecutionContext(existing, planned.observed, planned.plan, through, clock)
+    work = ExecutionContext(existing, planned.observed, planned.plan, through, clock, services)
     return await _with_errors(_execute(work, started), started, clock)
 
 
@@ -115,6 +120,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
     number: int = 1,
     wrap_provider: ProviderWrapper | None = None,
     others: OtherFleets | None = None,
+    services: Services = NO_SERVICES,
 ) -> tuple[PassReport, ...]:
     """Make one pass over each fleet, up to ``MAX_PARALLEL`` of a region at a time. Reports are in the order of ``fleets``.
 
@@ -137,6 +143,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
                 number=number,
                 wrap_provider=wrap_provider,
                 others=others,
+                services=services,
             )
 
     return tuple(await asyncio.gather(*(one(fleet) for fleet in fleets)))

@@ -9,7 +9,7 @@ from datetime import timedelta
 import pytest
 
 from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.replay import replay
+from controller.engine.setup.replay import replay
 from controller.engine.system.clock import Clock, LoopClock, MonotonicClock, WallClock, sleep_unless
 from controller.engine.system.trusted_clock import TrustedClock
 from controller.formats.documents.observation import observation_document, read_observation

@@ -21,7 +21,7 @@ from controller.core.report.conditions import conditions_after
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
 from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.replay import replay
+from controller.engine.setup.replay import replay
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView

@@ -1,0 +1,63 @@
+"""Calls of the operator's hooks, and their answers. Specs only name hooks; the configuration file defines them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+
+class HookPhase(StrEnum):
+    """What a hook is asked."""
+
+    DRAIN = "Drain"
+    """Take the VM out of service."""
+    CANCEL = "Cancel"
+    """Put the VM back into service."""
+    GATE = "Gate"
+    """Say whether a rollout may start its next step."""
+
+
+class HookResult(StrEnum):
+    """What a hook has answered."""
+
+    DONE = "Done"
+    PENDING = "Pending"
+    FAILED = "Failed"
+    UNDEFINED = "Undefined"
+    """The configuration has no hook with this name."""
+
+
+@dataclass(frozen=True, slots=True)
+class HookCall:
+    """One call of a hook.
+
+    ``id`` is the same for all calls about one drain or one step of a rollout, also from another process. ``member`` is the name
+    of the VM, and empty for a gate. ``step`` is the number of the step that a gate ends, from 1.
+    """
+
+    hook: str
+    phase: HookPhase
+    id: str
+    member: str = ""
+    pool: str = ""
+    step: int = 0
+    deadline: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class HookAnswer:
+    """The answer to a call. ``message`` is one short line for people.
+
+    The hook counts as done when it has answered so for ``quiet_seconds``. ``done_since`` is set by the planner.
+    """
+
+    call: HookCall
+    result: HookResult
+    at: datetime
+    message: str = ""
+    quiet_seconds: int = 0
+    done_since: datetime | None = None

@@ -1,0 +1,96 @@
+"""Changes of instances that exist. Part of the interface in ``providers.base``."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+
+@dataclass(frozen=True, slots=True)
+class TagChange:
+    """Set these tags on one resource and keep all others. The value None removes a tag."""
+
+    tags: Mapping[str, str | None]
+
+
+@dataclass(frozen=True, slots=True)
+class SingleDelete:
+    """Delete one instance or orphaned resource with a request of its own.
+
+    Azure refuses it if there is a lock (``Locked``), which it may not do for a batch deletion. Other changes of the
+    scale set do not cancel it. Deleting what does not exist or is being deleted succeeds.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class InstallExtension:
+    """Install an extension on a running instance, or install it again.
+
+    ``document`` is the ARM ``properties`` of the extension. It may contain secrets, so ``repr`` leaves it out. If the
+    installation fails, the instance keeps running.
+    """
+
+    name: str
+    document: Mapping[str, Any] = field(repr=False)
+
+
+class PowerOperation(StrEnum):
+    """Power operations on an instance that continues to exist."""
+
+    START = "start"
+    POWER_OFF = "powerOff"
+    DEALLOCATE = "deallocate"
+    RESTART = "restart"
+    REDEPLOY = "redeploy"
+    REIMAGE = "reimage"
+    PERFORM_MAINTENANCE = "performMaintenance"
+
+
+@dataclass(frozen=True, slots=True)
+class RemoveExtension:
+    """Remove an extension from an instance. Removing one that does not exist succeeds."""
+
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class SetUserData:
+    """Replace the user data of an instance, in base64; an empty text removes it. The instance keeps running."""
+
+    user_data: str = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class InstallPatches:
+    """Install the critical and security updates of the guest ``os`` (Linux or Windows), and reboot if they require it."""
+
+    os: str
+
+
+@dataclass(frozen=True, slots=True)
+class TrafficChange:
+    """Stop new connections to some instances of a load balancer's backend pool, and allow them again to others.
+
+    ``pool`` is the ARM id of the pool. Both mappings have the ``resources`` of each instance, by its name. Existing
+    connections stay. Instances that are not in the pool are ignored.
+    """
+
+    pool: str
+    stop: Mapping[str, tuple[str, ...]]
+    restore: Mapping[str, tuple[str, ...]]
+
+
+Operation: TypeAlias = (
+    TagChange
+    | SingleDelete
+    | InstallExtension
+    | RemoveExtension
+    | SetUserData
+    | InstallPatches
+    | PowerOperation
+)
+SweepOperation: TypeAlias = TagChange | SingleDelete
