@@ -27,6 +27,7 @@ from controller.engine.reconcile.outcome import ExecutionContext
 from controller.engine.reconcile.pass_report import Incident, PassReport
 from controller.engine.reconcile.protected_members import without_protected
 from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.engine.services.waiting import releasing
 from providers.errors import ProviderError, Throttled
 
 if TYPE_CHECKING:
@@ -40,7 +41,8 @@ if TYPE_CHECKING:
 MAX_PARALLEL = 8
 """Number of fleets of a subscription and region that are reconciled at the same time.
 
-Each region has its own number, so that one that does not answer delays no others.
+Each region has its own number, so that one that does not answer delays no others. A pass that waits for hooks does
+not count.
 """
 
 AFTER_FAILURE_SECONDS = 30
@@ -133,7 +135,8 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
     known = memories or {}
 
     async def one(fleet: Fleet) -> PassReport:
-        async with gates[fleet.ref.subscription.lower(), fleet.ref.location.lower()]:
+        gate = gates[fleet.ref.subscription.lower(), fleet.ref.location.lower()]
+        async with gate:
             return await run_pass(
                 fleet,
                 provider,
@@ -143,7 +146,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
                 number=number,
                 wrap_provider=wrap_provider,
                 others=others,
-                services=services,
+                services=releasing(services, gate),
             )
 
     return tuple(await asyncio.gather(*(one(fleet) for fleet in fleets)))
