@@ -126,3 +126,13 @@ def _local_storage(name: str, vcpus: int) -> tuple[int, int, int]:
     ratios = next((one for pattern, one in _ROOM if re.fullmatch(pattern, size)), (0, 0, 0))
     cache, temporary, nvme = (int(ratio * vcpus) for ratio in ratios)
     return cache, temporary, nvme
+
+
+def refilled(tokens: float, seconds: float, *, capacity: float, per_second: float) -> float:
+    """Return the number of tokens after this time. A negative time adds nothing."""
+    return min(capacity, tokens + max(0.0, seconds) * per_second)
+
+
+def seconds_until(needed: float, tokens: float, *, per_second: float) -> float:
+    """Return the time until a bucket with ``tokens`` has the ``needed`` number."""
+    return max(0.0, needed - tokens) / per_second

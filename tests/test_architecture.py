@@ -25,7 +25,7 @@ CONTRACT = {
 FACTS = {"providers.sizes", "providers.regions", "providers.limits"}
 ENCODINGS = "providers.encodings"
 PRIVATE = "providers.private_files"
-DOCUMENTS, BUCKETS = "providers.documents", "providers.token_bucket"
+DOCUMENTS, LIMITS = "providers.documents", "providers.limits"
 LEAVES = (
     "catalog",
     "documents",
@@ -35,7 +35,6 @@ LEAVES = (
     "moved",
     "operations",
     "regions",
-    "token_bucket",
 )
 BELOW: dict[str, set[str]] = {
     "controller.spec": {"providers.base", DOCUMENTS, ENCODINGS, *FACTS},
@@ -45,7 +44,7 @@ BELOW: dict[str, set[str]] = {
         "providers.base",
         "providers.azure_errors",
         DOCUMENTS,
-        BUCKETS,
+        LIMITS,
     },
     "controller.formats": {
         "controller.core",
@@ -83,7 +82,7 @@ BELOW: dict[str, set[str]] = {
     "providers.sizes": {"providers.base"},
     "providers.limits": {"providers.base", "providers.sizes"},
     "providers.simulated": {"providers.documents", ENCODINGS, PRIVATE, *CONTRACT, *FACTS},
-    "providers.azure": {BUCKETS, DOCUMENTS, *CONTRACT, *FACTS},
+    "providers.azure": {LIMITS, DOCUMENTS, *CONTRACT, *FACTS},
     "providers.emulator": {
         "providers.simulated",
         "providers.documents",

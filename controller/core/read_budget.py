@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.schedule import Resync, Urgency
-from providers.token_bucket import refilled, seconds_until
+from providers.limits import refilled, seconds_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -14,9 +14,9 @@ from controller.cli.options.wait_conditions import stalled_reason
 from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.cli.terminal.exit_codes import CommandError, Exit
-from controller.engine.gate.deadline import Deadline
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
+from controller.engine.system.deadline import Deadline
 from controller.formats.views.age import human_duration
 
 if TYPE_CHECKING:

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING
 from controller.core.model.steps import Prevented
 from controller.core.report.rollout_notes import PROGRESS_DEADLINE
 from controller.core.report.spec_match import will_change
-from controller.engine.gate.deadline import Deadline
 from controller.engine.reconcile.other_fleets import fleets_of_command
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import Verdict
 from controller.engine.reconcile.reconciler import reconcile_once
 from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.engine.system.deadline import Deadline
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence

@@ -21,7 +21,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
 from controller.core.replace import repair
 from controller.core.safety import network_preflight
-from controller.engine.gate.deadline import DeadlinePassed
+from controller.engine.system.deadline import DeadlinePassed
 from providers.base import OrphanQuery
 from providers.errors import CallError, Forbidden, ProviderError, Rejected, Throttled, Transient
 

@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Protocol
 
 from providers.errors import Throttled
-from providers.token_bucket import refilled, seconds_until
+from providers.limits import refilled, seconds_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
