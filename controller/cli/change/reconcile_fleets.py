@@ -21,8 +21,8 @@ from controller.cli.terminal.exit_codes import Exit
 from controller.cli.terminal.screen import shorten
 from controller.core.later_steps import with_later_steps
 from controller.core.safety.approvals import is_token_of
-from controller.engine.lease.manager_record import end_command
 from controller.engine.reconcile.converge import converge
+from controller.engine.reconcile.manager_record import end_command
 from controller.engine.reconcile.reconciler import reconcile_once
 from controller.sources.files.spec_files import STANDARD_INPUT
 

@@ -225,7 +225,7 @@ class Service:
     def _dependencies(self) -> Dependencies:
         composition, settings = self._composition, self._settings
         clock = composition.clock
-        retry_after = RetryAfterTimes(clock)
+        retry_after = RetryAfterTimes(clock, monotonic=clock)
         return Dependencies(
             provider=composition.provider,
             wrap_provider=self._wrap_provider(),

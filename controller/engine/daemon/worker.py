@@ -19,7 +19,7 @@ from controller.core.schedule import NextPass, PassSummary, Urgency, next_pass, 
 from controller.engine.gate.lease_fence import with_lease
 from controller.engine.gate.request_gate import gated_provider
 from controller.engine.gate.retry_after import RetryAfterMiddleware
-from controller.engine.lease.manager_record import LastPass, remove_records
+from controller.engine.reconcile.manager_record import LastPass, remove_records
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import PassReport
 from controller.engine.reconcile.reconciler import (

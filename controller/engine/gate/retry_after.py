@@ -16,7 +16,7 @@ from providers.middleware import Call, Change, Middleware
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from controller.engine.system.clock import DaemonClock
+    from controller.engine.system.clock import Clock, MonotonicClock
     from providers.base import Provider
 
 T = TypeVar("T")
@@ -31,15 +31,19 @@ class RetryLater(Throttled):
 
 @dataclass(slots=True)
 class RetryAfterTimes:
-    """For each fleet and kind of request, the monotonic time before which it is not sent again."""
+    """For each fleet and kind of request, the time before which it is not sent again.
 
-    clock: DaemonClock
+    With a ``monotonic`` clock, these times stay right when the time of day is set.
+    """
+
+    clock: Clock
+    monotonic: MonotonicClock | None = None
     _until: dict[tuple[str, Call], tuple[float, Throttled]] = field(default_factory=dict)
 
     def refusal(self, key: str, call: Call) -> RetryLater | None:
         """Return the error for a request that may not be sent yet, or None."""
         until, error = self._until.get((key, call), (0.0, None))
-        left = until - self.clock.elapsed
+        left = until - self._seconds()
         if error is None or left <= _TOLERANCE:
             self._until.pop((key, call), None)
             return None
@@ -48,7 +52,10 @@ class RetryAfterTimes:
     def record(self, key: str, call: Call, error: Throttled) -> None:
         """Remember a throttled request."""
         left = (error.until - self.clock.now).total_seconds()
-        self._until[key, call] = (self.clock.elapsed + left, error)
+        self._until[key, call] = (self._seconds() + left, error)
+
+    def _seconds(self) -> float:
+        return self.monotonic.elapsed if self.monotonic else self.clock.now.timestamp()
 
 
 class RetryAfterMiddleware(Middleware):

@@ -16,6 +16,7 @@ from controller.core.desired.large_removal import removal_of
 from controller.core.model.observed import Removal
 from controller.core.model.snapshots import read_snapshot
 from controller.core.schedule import backoff_seconds
+from controller.engine.gate.retry_after import RetryAfterMiddleware, RetryAfterTimes
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
@@ -76,7 +77,7 @@ class _Counted:
 class OtherFleets:
     """All fleets of this process. ``fleets`` returns their present specs.
 
-    ``limited`` returns the provider for reading the fleet with a key, which respects its ``Retry-After`` times. ``same_name``
+    ``limited`` returns the provider for the fleet with a key, which respects its ``Retry-After`` times. ``same_name``
     finds equally named fleets without a spec; commands do not search, because they often get only some of the specs.
     """
 
@@ -149,7 +150,10 @@ class OtherFleets:
 def fleets_of_command(fleets: Iterable[Fleet], provider: Provider, clock: Clock) -> OtherFleets:
     """Return the fleets of a command, whose specs count as one source."""
     known = tuple(SourcedFleet("", fleet) for fleet in fleets)
-    return OtherFleets(provider, clock, lambda: known)
+    times = RetryAfterTimes(clock)
+    return OtherFleets(
+        provider, clock, lambda: known, lambda inner, key: RetryAfterMiddleware(inner, times, key)
+    )
 
 
 def _is_valid(observed: Observed, now: datetime) -> bool:

@@ -139,7 +139,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
         async with gate:
             return await run_pass(
                 fleet,
-                provider,
+                others.limited(provider, fleet.ref.id.lower()),
                 clock,
                 dry_run=dry_run,
                 memory=known.get(fleet.title),

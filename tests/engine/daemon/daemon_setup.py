@@ -137,7 +137,7 @@ class DaemonSetup:
             store=self.store,
             budgets=ReadBudgets(self.clock, resync),
             slow_starts=SlowStarts(self.clock),
-            retry_after=RetryAfterTimes(self.clock),
+            retry_after=RetryAfterTimes(self.clock, monotonic=self.clock),
             recorder=EventRecorder(self.store, self.clock, None),
             problem=self.gate.problem,
             change_refusal=self.gate.change_refusal,

@@ -13,7 +13,7 @@ from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.reconcile.reconciler import reconcile_once
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
-from providers.errors import Forbidden
+from providers.errors import Forbidden, Throttled
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
 from tests.engine.reconcile.reconcile_setup import A_WHILE, a_provider, run, web
@@ -194,3 +194,28 @@ def test_denied_fleet_is_rarely_read() -> None:
         run(reconcile_once([smaller], denied, clock, dry_run=True, others=others))
         clock.advance(10)
     assert 10 <= len(reads) <= 20
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_command_respects_retry_after(order: int) -> None:
+    """A throttled fleet is not listed before its time, neither for the plan nor with the passes of another fleet."""
+    provider = region_with([fleet_of("api", 2), fleet_of("bot", 4)])
+    clock, reads = provider.region.clock, []
+    until = clock.now + timedelta(seconds=200)
+
+    class Limited(Middleware):
+        async def observe(
+            self,
+            ref: ScaleSetRef,
+            names: Sequence[str] | None = None,
+            leftovers: OrphanQuery | None = None,
+        ) -> ScaleSetSnapshot:
+            if ref.name == "api" and clock.now < until:
+                reads.append(clock.now)
+                raise Throttled("TooManyRequests", "too many requests", until=until)
+            return await super().observe(ref, names, leftovers)
+
+    fleets = [fleet_of("api", 2), fleet_of("bot", 3)][::order]
+    passes = converge(fleets, Limited(provider), clock, timeout_seconds=900, on_pass=lambda _: None)
+    assert run(passes).end.value == "converged"
+    assert len(reads) == 1
