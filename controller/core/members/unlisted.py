@@ -112,11 +112,15 @@ def remember(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     complete = memory.all_known_below is not None or orphans.all_members_present(fleet, observed)
     # VMs that have lost their tags count against creations, so a list without them must not be believed either.
     unclaimed = find_unclaimed(fleet, observed, window, observed.observed_at)
+    # Another process may have reserved and requested the same numbers, if the scale set was deleted and created again.
+    answered = (
+        memory.answered_creates if memory.answered_reservation == observed.reserved_at else ()
+    )
     return replace(
         memory,
         members=tuple(member.name for member in (*observed.owned, *unclaimed)),
         created=seen_names(fleet, observed, memory.created),
-        answered_creates=tuple(name for name in memory.answered_creates if window.is_open(name)),
+        answered_creates=tuple(name for name in answered if window.is_open(name)),
         all_known_below=window.serials.floor if complete else None,
     )
 

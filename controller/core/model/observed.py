@@ -122,6 +122,7 @@ class Memory:
         unhealthy_since: When each VM that is unhealthy was first observed as such.
         answered_creates: Names of open serial numbers that this process reserved and whose requests were all
             answered, so that none can arrive late.
+        answered_reservation: The time of the reservation on the scale set for which that is known.
     """
 
     unavailable: tuple[UnavailableOffering, ...] = ()
@@ -139,6 +140,7 @@ class Memory:
     owned_by_deleted: tuple[tuple[str, str], ...] = ()
     failed_deletes: tuple[FailedDelete, ...] = ()
     unhealthy_since: tuple[tuple[str, datetime], ...] = ()
+    answered_reservation: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)

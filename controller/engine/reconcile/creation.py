@@ -11,7 +11,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.model import unavailable_offerings
+from controller.core.model import tags, unavailable_offerings
 from controller.core.model.observed import Memory
 from controller.core.model.serials import late_requests_until, note_answers
 from controller.core.scale import batches, creation_room
@@ -62,6 +62,9 @@ async def create_members(work: ExecutionContext, progress: Progress) -> Progress
     # Only numbers reserved in this pass, because an earlier process may have sent requests for older ones.
     new = [step.instance for step in work.plan.creates if not step.retry]
     memory = note_answers(wave.progress.memory, new if progress.reserved else (), wave.unanswered)
+    if progress.reserved and progress.scale_set is not None:
+        reserved_at = tags.parse_time(progress.scale_set.tags.get(tags.RESERVED_AT))
+        memory = replace(memory, answered_reservation=reserved_at)
     return replace(wave.progress, memory=memory)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
@@ -137,6 +138,15 @@ def test_closed_serials_are_forgotten() -> None:
     memory = Memory(created=names(3, 4), answered_creates=names(3, 6))
     after = remember(a_fleet(3), seen, memory)
     assert (after.created, after.answered_creates) == (names(4, 5), names(6))
+
+
+def test_answers_belong_to_one_reservation() -> None:
+    """If another process has reserved the same numbers in a new scale set, its requests may still arrive."""
+    seen = replace(listed(floor=1, following=3), reserved_at=NOW)
+    own = Memory(answered_creates=names(1, 2), answered_reservation=NOW)
+    assert remember(a_fleet(2), seen, own).answered_creates == names(1, 2)
+    earlier = replace(own, answered_reservation=NOW - timedelta(minutes=1))
+    assert remember(a_fleet(2), seen, earlier).answered_creates == ()
 
 
 def test_vm_without_tags_is_remembered() -> None:
