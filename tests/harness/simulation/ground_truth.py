@@ -34,7 +34,7 @@ class GroundTruth:
 
     ``deleted_by`` is the process that deleted each VM, ``deleted_after_crash`` are VMs whose deletion arrived after
     its process was killed. ``creations_sent`` are the desired replicas at the time of each recent creation,
-    ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
+    ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
     many VMs existed when it was first used, and those deleted under it. ``moved`` are VMs that a
@@ -51,6 +51,7 @@ class GroundTruth:
         self.deleted_after_crash: set[str] = set()
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, dict[str, int]]]] = {}
+        self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
         self.created: set[str] = set()
         self.ignored_deletions: dict[str, Process] = {}
         self.last_reported: dict[tuple[Process, str], ConditionHistory] = {}

@@ -160,6 +160,9 @@ class InvariantChecker(GroundTruth):
             deletions.large_deletions_approved(self, change)
             serving.served_vms_stay(self, change)
             serving.side_effects_approved(self, change)
+            if change.intent and change.intent.fleet:
+                wanted = self.wanted(change.intent.fleet)
+                self.deletions_sent[change.ref.id] = (self.world.now, wanted)
         authorization.no_double_claims(self, change)
         authorization.no_older_revision(self, change)
         deletions.no_creation_while_absent(self, change)

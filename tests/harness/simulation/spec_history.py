@@ -36,19 +36,23 @@ class History:
     def __init__(self, world: World) -> None:
         self._world = world
         self._first: dict[str, float] = {}
+        self._commits: dict[str, list[float]] = {}
+        self._outdated: set[tuple[float, Process]] = set()
         self.latest: dict[Process, Commit] = {}
         self._reads: dict[str, list[tuple[float, Process, frozenset[str]]]] = {}
 
     def committed(self, digests: list[str]) -> None:
-        """Remember when these specs were first committed."""
+        """Remember when these specs were committed."""
         for digest in digests:
             self._first.setdefault(self._request(digest), self._world.now)
+            self._commits.setdefault(self._request(digest), []).append(self._world.now)
 
     def forget_history(self) -> None:
         """Forget everything except the last commit that each host has read."""
         self._reads = {host: reads[-1:] for host, reads in self._reads.items()}
         kept = map(self._request, self._world.digests_now)
         self._first = {request: self._first[request] for request in kept}
+        self._commits = {request: self._commits[request][-1:] for request in self._first}
 
     def read(self, process: Process, commit: Commit) -> None:
         """A process has read a commit."""
@@ -57,6 +61,8 @@ class History:
         digests = {name for fleet in fleets for name in (fleet.spec_digest, request_of(fleet))}
         reads = self._reads.setdefault(process.host, [])
         reads.append((self._world.now, process, frozenset(digests)))
+        if commit is not self._world.repository.now:
+            self._outdated.add((self._world.now, process))
 
     def valid(self, process: Process, moment: float) -> frozenset[str] | None:
         """Return the specs that a process may use in a pass that started at this time; None if it reads no commits.
@@ -72,17 +78,19 @@ class History:
         return found
 
     def _present_since(self, host: str, digest: str) -> float | None:
-        """Return since when every commit that a host has processed contained a spec; None if the last one did not.
+        """Return when a spec was committed after the last interruption that a host has processed; None if it was not.
 
         A process that was killed soon after reading may or may not have saved what it read. In doubt, the presence of
-        a spec counts as saved and its absence does not.
+        a spec counts as saved and its absence does not. The outdated checkout of a restored host shows no interruption.
         """
         since: float | None = _ALWAYS
+        missing_at = _ALWAYS
         for at, process, digests in self._reads.get(host, []):
-            if digest in digests:
-                since = at if since is None else since
-            elif min(process.killed_at, self._world.now) - at >= _SAVED_SECONDS:
-                since = None
+            is_saved = min(process.killed_at, self._world.now) - at >= _SAVED_SECONDS
+            if digest in digests and since is None:
+                since = min([at, *(one for one in self._commits[digest] if one >= missing_at)])
+            elif digest not in digests and is_saved and (at, process) not in self._outdated:
+                since, missing_at = None, at
         return since
 
     def _request(self, digest: str) -> str:

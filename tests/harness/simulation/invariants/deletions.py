@@ -94,7 +94,8 @@ def scale_in_keeps_replicas(
     """I10: a scale-in never leaves fewer VMs in a pool than its spec wants.
 
     VMs that others have deleted since they were counted, at most 30 s before the check, are ignored, because the
-    process could not know of them.
+    process could not know of them. If a spec with fewer VMs caused deletions while this one was on its way, that spec
+    counts.
     """
     intent = change.intent
     if intent is None or intent.fleet is None or intent.fleet.absent:
@@ -107,6 +108,9 @@ def scale_in_keeps_replicas(
         and was[name].life.phase is not Phase.DELETING
     ]
     wanted = truth.wanted(intent.fleet)
+    sent_at, later = truth.deletions_sent.get(change.ref.id, (0.0, wanted))
+    if sent_at > change.fenced_at:
+        wanted = {pool: min(count, later.get(pool, count)) for pool, count in wanted.items()}
     for pool in sorted({truth.pools.get(name.lower(), "") for name in deleted}):
         active = sum(
             truth.pools.get(m.name.lower(), "") == pool for m in truth.active_members(change.ref)
