@@ -374,6 +374,7 @@ class Controller:
     change; None if it has not since its start. ``older_revisions`` are ancestors of the revision in use.
     ``is_converging``: it is a command that makes several passes, and records that until it ends.
     ``read_at``: since when a daemon has had this spec, also before a restart if it has saved that time.
+    ``previous_spec`` is the digest of the spec that it had before, which may be a saved one; empty if there is none.
     """
 
     id: str
@@ -384,6 +385,7 @@ class Controller:
     older_revisions: frozenset[str] = frozenset()
     is_converging: bool = False
     read_at: datetime | None = None
+    previous_spec: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import MANAGER, parse_time
+from controller.core.model.tags import MANAGER, VALUE_LIMIT, parse_time
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,7 +27,10 @@ DELIVERY_TIME = timedelta(minutes=5)
 RENEW_AFTER = VALID_FOR / 2
 MAX_CLOCK_SKEW = timedelta(minutes=5)
 _SPEC_DIGITS = 12
-_LONGEST_HOST = 100
+_EARLIER_DIGITS = 6
+"""Few digits suffice: if two specs have the same ones, an approval is needed without a reason."""
+MAX_EARLIER = 10
+_LONGEST_HOST = 64
 _COMMAND = ";command"
 
 
@@ -36,7 +39,7 @@ class ManagerRecord:
     """A controller that manages a fleet ``until`` a time.
 
     ``since`` is when it first recorded this ``spec`` (the start of a digest), which it had read from ``revision``.
-    ``is_command``: it is not a daemon.
+    ``is_command``: it is not a daemon. ``earlier`` are the specs that were recorded before, the latest first.
     """
 
     controller: str
@@ -46,6 +49,15 @@ class ManagerRecord:
     since: datetime
     until: datetime
     is_command: bool = False
+    earlier: tuple[str, ...] = ()
+
+    def replaces(self, fleet: Fleet) -> bool:
+        """Whether the spec of this fleet was in use before the recorded one."""
+        return fleet.spec_digest[:_EARLIER_DIGITS] in self.earlier
+
+    def is_for(self, digest: str) -> bool:
+        """Whether this is the digest of the recorded spec."""
+        return bool(digest) and self.spec == digest[:_SPEC_DIGITS]
 
     def is_valid(self, now: datetime) -> bool:
         """Whether its controller may still run. An end in the far future is from a wrong clock."""
@@ -53,24 +65,30 @@ class ManagerRecord:
 
 
 def parse(value: str | None) -> ManagerRecord | None:
-    """Parse ``controller;host;spec;revision;since;until[;command]``. An invalid value is no record."""
+    """Parse ``controller;host;spec;revision;since;until[;earlier][;command]``. An invalid value is no record."""
     text = value or ""
     parts = text.removesuffix(_COMMAND).split(";")
-    if len(parts) != 6:
+    if len(parts) not in {6, 7}:
         return None
-    controller, host, spec, revision, *times = parts
+    controller, host, spec, revision, *times = parts[:6]
     since, until = map(parse_time, times)
     if since is None or until is None:
         return None
-    return ManagerRecord(controller, host, spec, revision, since, until, text.endswith(_COMMAND))
+    earlier = tuple("".join(parts[6:]).split())
+    return ManagerRecord(
+        controller, host, spec, revision, since, until, text.endswith(_COMMAND), earlier
+    )
 
 
 def format_record(record: ManagerRecord) -> str:
-    """Return the value of the tag."""
+    """Return the value of the tag. The oldest specs are left out if it would be too long."""
     host, revision = (text.replace(";", " ") for text in (record.host, record.revision))
     times = (one.isoformat(timespec="seconds") for one in (record.since, record.until))
     text = ";".join((record.controller, host[:_LONGEST_HOST], record.spec, revision, *times))
-    return text + _COMMAND if record.is_command else text
+    end = _COMMAND if record.is_command else ""
+    room = max(0, VALUE_LIMIT - len(text + end)) // (_EARLIER_DIGITS + 1)
+    earlier = " ".join(record.earlier[:room])
+    return f"{text};{earlier}{end}" if earlier else text + end
 
 
 def spec_of(fleet: Fleet) -> str:
@@ -95,7 +113,15 @@ def new_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[st
         since = record.since
     elif record is not None and same_spec and mine and own.is_shared:
         since = record.since  # a handover does not make a spec newer
-    new = ManagerRecord(own.id, own.host, spec_of(fleet), fleet.revision, since, now + VALID_FOR)
+    new = ManagerRecord(
+        own.id,
+        own.host,
+        spec_of(fleet),
+        fleet.revision,
+        since,
+        now + VALID_FOR,
+        earlier=_earlier(fleet, record),
+    )
     return {MANAGER: format_record(new)}
 
 
@@ -110,9 +136,23 @@ def with_record(fleet: Fleet, tags: Mapping[str, str], now: datetime) -> dict[st
             return dict(tags)
         since = record.since
     new = ManagerRecord(
-        own.id, own.host, spec_of(fleet), fleet.revision, since, until, is_command=True
+        own.id,
+        own.host,
+        spec_of(fleet),
+        fleet.revision,
+        since,
+        until,
+        is_command=True,
+        earlier=_earlier(fleet, record),
     )
     return {**tags, MANAGER: format_record(new)}
+
+
+def _earlier(fleet: Fleet, record: ManagerRecord | None) -> tuple[str, ...]:
+    """Return the specs that the spec of this fleet replaces, the latest first."""
+    specs = (record.spec[:_EARLIER_DIGITS], *record.earlier) if record else ()
+    own = fleet.spec_digest[:_EARLIER_DIGITS]
+    return tuple(one for one in specs if one and one != own)[:MAX_EARLIER]
 
 
 def _is_own(record: ManagerRecord, own: Controller) -> bool:

@@ -36,6 +36,12 @@ def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
             f"{own.host}, or approve this one with `evenkeel/approve: {_token(fleet, record)}`"
         )
         return Blocked(Prevented.OTHER_CONTROLLER, words)
+    if own is not None and _is_replaced(fleet, own, record, now):
+        words = (
+            f"this spec was in use before the one that {record.host} has used since {_time(record.since)}. Update the specs "
+            f"on {own.host}, or approve the return to this one with `evenkeel/approve: {_token(fleet, record)}`"
+        )
+        return Blocked(Prevented.OTHER_CONTROLLER, words)
     if own is not None and own.id == record.controller:
         words = (
             f"another process has used a different spec since {_time(record.since)}, and this one may be older. It is used if "
@@ -67,7 +73,7 @@ def may_change(fleet: Fleet, record: ManagerRecord, now: datetime) -> bool:
     )
     if is_newer or _token(fleet, record) in (fleet.approval or "").split():
         return True
-    if _has_missed_edit(own, record, now):
+    if _has_missed_edit(own, record, now) or _is_replaced(fleet, own, record, now):
         return False
     if not record.is_valid(now):
         return True
@@ -86,6 +92,18 @@ def _has_missed_edit(own: Controller, record: ManagerRecord, now: datetime) -> b
     if not own.is_shared or own.id != record.controller or record.is_command:
         return False
     return own.read_at is not None and own.read_at + DELIVERY_TIME < record.since <= now
+
+
+def _is_replaced(fleet: Fleet, own: Controller, record: ManagerRecord, now: datetime) -> bool:
+    """Whether the recorded spec has replaced this one, and this process has not seen that edit being undone.
+
+    For a daemon that stays true when the record ends. Commands leave no lasting record, so they could never clear it.
+    """
+    if record.is_command or not (own.is_lasting or record.is_valid(now)):
+        return False
+    # The process that made the record may have been late, so that an edit shortly before it can still be the newer one.
+    has_seen_edit = own.edited_at is not None and own.edited_at + DELIVERY_TIME >= record.since
+    return record.replaces(fleet) and not (has_seen_edit or record.is_for(own.previous_spec))
 
 
 def _token(fleet: Fleet, record: ManagerRecord) -> str:

@@ -141,7 +141,13 @@ class Daemon:
                 # Only a source that this process has read before can show that a spec was edited just now.
                 changed_at = now if one.root in self._read_sources else None
                 saved_at = None if key in before else one.in_force_since
-                self._deps.store.update_fleet(key, changed_at=changed_at, read_at=saved_at or now)
+                previous = before[key].digest if key in before else None
+                self._deps.store.update_fleet(
+                    key,
+                    changed_at=changed_at,
+                    read_at=saved_at or now,
+                    previous_spec=previous or "",
+                )
         self._read_sources |= {one.root for one in self._specs.values() if one.is_read}
 
     def reconcile_all(self) -> None:

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
         edited_at: float
         changed_at: datetime | None
         read_at: datetime | None
+        previous_spec: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +56,7 @@ class FleetState:
     known. ``has_lease``: this process may change the fleet; without the lease, its report can be outdated.
     ``working``: a pass is running. ``edited_at`` is when the accepted spec last changed, in seconds of the monotonic clock.
     ``changed_at`` is the same as a time; None if it has not changed since the start. ``read_at`` is when it was first read.
+    ``previous_spec`` is the digest of the spec before it, or empty.
     ``label`` is what people see and type for the fleet: its name, with the resource group if another fleet has the same.
     """
 
@@ -73,6 +75,7 @@ class FleetState:
     edited_at: float = -math.inf
     changed_at: datetime | None = None
     read_at: datetime | None = None
+    previous_spec: str = ""
 
     @property
     def processed(self) -> bool:

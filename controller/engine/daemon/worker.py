@@ -104,7 +104,12 @@ async def reconcile_fleet(deps: Dependencies, entry: QueueEntry) -> NextPass | N
         in_force_since=state.accepted_spec.in_force_since,
         label=state.label,
         controller=deps.controller
-        and replace(deps.controller, edited_at=state.changed_at, read_at=state.read_at),
+        and replace(
+            deps.controller,
+            edited_at=state.changed_at,
+            read_at=state.read_at,
+            previous_spec=state.previous_spec,
+        ),
     )
     refusal = deps.fleet_lease.pass_refusal(entry.key)
     deps.store.update_fleet(

@@ -143,7 +143,53 @@ def test_unreadable_record_blocks_nothing(value: str | None) -> None:
 
 def test_record_fits_into_a_tag() -> None:
     """Long host names are cut, and semicolons replaced, so that the record can be read."""
-    long = replace(OTHER, host="h;" * 100, revision=f"git:{'a' * 40}")
+    earlier = ("abcdef",) * manager.MAX_EARLIER
+    long = replace(OTHER, host="h;" * 100, revision=f"git:{'a' * 64}", earlier=earlier)
     value = manager.format_record(long)
     assert len(value) <= tags.VALUE_LIMIT
     assert manager.parse(value) is not None
+
+
+def test_record_names_the_last_specs() -> None:
+    """The record lists the ten specs before the present one, without repetitions."""
+    found: dict[str, str] = {}
+    for digit in "0123456789abcb":
+        found = manager.new_record(managed(spec_digest=digit * 64), found, NOW)
+    record = manager.parse(found[tags.MANAGER])
+    assert record is not None
+    assert record.earlier == tuple(digit * 6 for digit in "ca98765432")
+
+
+SHARED = replace(OWN, is_shared=True, read_at=NOW)
+
+
+@pytest.mark.parametrize(
+    ("own", "until", "may"),
+    [
+        pytest.param(SHARED, NOW + HOUR, False, id="new process"),
+        pytest.param(SHARED, NOW, False, id="record has ended"),
+        pytest.param(OWN, NOW + HOUR, False, id="restored host"),
+        pytest.param(replace(OWN, id="third"), NOW, False, id="other controller"),
+        pytest.param(replace(SHARED, edited_at=NOW), NOW + HOUR, True, id="saw the edit"),
+        pytest.param(replace(SHARED, previous_spec="f" * 64), NOW + HOUR, True, id="had the spec"),
+        pytest.param(replace(SHARED, previous_spec="e" * 64), NOW + HOUR, False, id="had another"),
+        pytest.param(
+            replace(SHARED, older_revisions=frozenset({"git:1"})),
+            NOW + HOUR,
+            True,
+            id="later commit",
+        ),
+        pytest.param(replace(OWN, is_lasting=False), NOW + HOUR, False, id="command"),
+        pytest.param(replace(OWN, is_lasting=False), NOW, True, id="command after the daemons"),
+    ],
+)
+def test_return_to_an_earlier_spec(own: Controller, until: datetime, may: bool) -> None:
+    """A spec that was replaced is used again only if it is known to be newer, or with the token from the plan."""
+    record = replace(OTHER, controller=OWN.id, until=until, earlier=("0" * 6,))
+    fleet = managed(controller=own)
+    blocked = takeover.block(fleet, recorded(record), NOW)
+    assert (blocked is None) is may
+    if blocked is not None:
+        assert blocked.until is None
+        token = blocked.detail.rpartition("evenkeel/approve: ")[2].strip("`")
+        assert takeover.may_change(replace(fleet, approval=token), record, NOW)

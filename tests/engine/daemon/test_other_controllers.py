@@ -135,6 +135,39 @@ def test_outdated_specs_after_an_orderly_handover() -> None:
     assert size(provider) == 4, "another controller waits no longer than that"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("specs", "wanted"),
+    [
+        pytest.param((3,), 6, id="outdated"),
+        pytest.param((4,), 4, id="edited meanwhile"),
+        pytest.param((6, 3), 3, id="edit is undone"),
+    ],
+)
+def test_new_process_without_state(specs: tuple[int, ...], wanted: int) -> None:
+    """A process that starts with a spec that was replaced deletes nothing; new specs and undone edits are applied."""
+    provider, shared = a_provider(), replace(NEW, is_shared=True)
+    run_for(provider, shared, 3, 6)
+    run_for(provider, shared, *specs)
+    assert size(provider) == wanted
+
+
+@pytest.mark.slow
+def test_edit_is_undone_during_a_restart() -> None:
+    """A process that has saved the recorded spec knows that the one that it reads after its start is newer."""
+    provider, shared = a_provider(), replace(NEW, is_shared=True)
+    run_for(provider, shared, 3, 6)
+
+    async def script(setup: DaemonSetup) -> None:
+        saved = accepted_spec(fleet_with(6), Freeze(FreezeReason.NOT_READ_YET, "not read yet"))
+        for one in (saved, fleet_with(3)):
+            setup.daemon.accept(accepted_specs(one))
+        await setup.clock.sleep(600)
+
+    run_daemon(script, provider, controller=shared)
+    assert size(provider) == 3
+
+
 def test_record_stays_while_azure_throttles() -> None:
     """A daemon that stops before a Retry-After time sends no update of the scale set."""
     throttled = fail(Call.PUT_GROUP, CallFailure.THROTTLED, skip=1, times=9, retry_after=900.0)
