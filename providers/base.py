@@ -370,7 +370,7 @@ class InstanceRequest:
     size: str
     priority: Priority
     tags: Mapping[str, str]
-    document: Document
+    document: Document = field(repr=False)
     eviction_policy: str | None = None
     max_price: float | None = None
     identity_ids: tuple[str, ...] = ()
@@ -430,7 +430,7 @@ class Provider(Protocol):
         ...
 
     async def operate(self, ref: ScaleSetRef, name: str, operation: Operation) -> None:
-        """Install an extension on one instance, delete it with a request of its own, or change its tags."""
+        """Start an operation on one instance: a power operation, patches, a change in place, or its deletion."""
         ...
 
     async def sweep(self, ref: ScaleSetRef, leftover: str, operation: SweepOperation) -> None:

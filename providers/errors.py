@@ -129,3 +129,12 @@ class Forbidden(SubscriptionError):
 
 class ClockSkew(ProviderError):
     """This machine's clock differs from the cloud's. Its administrator has to correct it."""
+
+
+def pool_without_probe(pool: str) -> Rejected:
+    """The error for a backend pool in which Azure would ignore the admin state."""
+    return Rejected(
+        "NoHealthProbe",
+        f"the backend pool {pool} is not used by a load-balancing rule with a health probe, so Azure cannot "
+        "stop new connections to single VMs; add a probe to each of its rules, or drain with a hook",
+    )

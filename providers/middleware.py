@@ -11,13 +11,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, TypeVar
 
-from providers.base import ProtectionReader
+from providers.base import ImageReader, ProtectionReader, TrafficControl
+from providers.errors import Rejected
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from providers.base import (
         Catalog,
+        Document,
+        Instance,
         InstanceRequest,
         NetworkQuestion,
         Operation,
@@ -28,6 +31,7 @@ if TYPE_CHECKING:
         ScaleSetRequest,
         ScaleSetSnapshot,
         SweepOperation,
+        TrafficChange,
     )
 
 T = TypeVar("T")
@@ -45,6 +49,9 @@ class Call(StrEnum):
     OPERATE = "operate"
     SWEEP = "sweep"
     DELETE_GROUP = "deleteGroup"
+    TRAFFIC = "traffic"
+    READ_TRAFFIC = "observeTraffic"
+    READ_IMAGE = "observeImage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +67,9 @@ class Change:
     call: Call
     ref: ScaleSetRef
     names: tuple[str, ...] = ()
-    request: ScaleSetRequest | InstanceRequest | Operation | SweepOperation | None = None
+    request: (
+        ScaleSetRequest | InstanceRequest | Operation | SweepOperation | TrafficChange | None
+    ) = None
     etag: str | None = None
 
 
@@ -148,3 +157,33 @@ class Middleware:
     async def delete_group(self, ref: ScaleSetRef) -> None:
         """Delete the scale set."""
         await self.on_change(Change(Call.DELETE_GROUP, ref), lambda: self.inner.delete_group(ref))
+
+    async def traffic(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> Mapping[str, bool]:
+        """Read which instances a backend pool may send new connections to. Raises ``Rejected`` if the provider cannot."""
+        inner = self._traffic_control()
+        return await self.on_read(Call.READ_TRAFFIC, lambda: inner.traffic(ref, pool, instances))
+
+    async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
+        """Change a backend pool. Raises ``Rejected`` if the provider cannot."""
+        inner = self._traffic_control()
+        await self.on_change(
+            Change(Call.TRAFFIC, ref, change.names, request=change),
+            lambda: inner.change_traffic(ref, change),
+        )
+
+    async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
+        """Read whether an image exists, if the inner provider can."""
+        inner = self.inner
+        if not isinstance(inner, ImageReader):
+            return None
+        return await self.on_read(Call.READ_IMAGE, lambda: inner.image_exists(ref, image))
+
+    def _traffic_control(self) -> TrafficControl:
+        if not isinstance(self.inner, TrafficControl):
+            raise Rejected(
+                "TrafficControlNotSupported",
+                "this provider cannot take VMs out of a load balancer; stop their traffic with a drain hook",
+            )
+        return self.inner

@@ -83,6 +83,11 @@ class TrafficChange:
     stop: Mapping[str, tuple[str, ...]]
     restore: Mapping[str, tuple[str, ...]]
 
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The names of all instances, those to stop first."""
+        return tuple({**self.stop, **self.restore})
+
 
 Operation: TypeAlias = (
     TagChange

@@ -15,6 +15,7 @@ PRODUCT = sources("controller", "providers")
 EVERYTHING = (*PRODUCT, *sources("tests"), *sources("benchmarks"))
 
 CONTRACT = {
+    "providers.catalog",
     "providers.base",
     "providers.errors",
     "providers.leases",
@@ -76,7 +77,7 @@ BELOW: dict[str, set[str]] = {
     PRIVATE: set(),
     "providers.base": {"providers.catalog", "providers.operations"},
     "providers.azure_errors": {"providers.errors"},
-    "providers.middleware": {"providers.base"},
+    "providers.middleware": {"providers.base", "providers.errors"},
     "providers.released_names": {"providers.base"},
     "providers.clock_skew": {"providers.errors"},
     "providers.sizes": {"providers.base"},

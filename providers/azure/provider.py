@@ -16,7 +16,15 @@ from providers.azure.orphans import OrphanedResources
 from providers.azure.reading import Reader
 from providers.azure.scale_set_list import list_scale_sets
 from providers.azure.writing import Writer
-from providers.base import PowerOperation, ScaleSetSnapshot, SingleDelete, TagChange
+from providers.base import (
+    InstallPatches,
+    PowerOperation,
+    RemoveExtension,
+    ScaleSetSnapshot,
+    SetUserData,
+    SingleDelete,
+    TagChange,
+)
 from providers.errors import NotFound
 
 if TYPE_CHECKING:
@@ -138,7 +146,7 @@ class AzureProvider:
         self._deletions.remember(ref, names, operation)
 
     async def operate(self, ref: ScaleSetRef, name: str, operation: Operation) -> None:
-        """Install an extension on one instance, start a power operation, delete it with a request of its own, or change its tags."""
+        """Start an operation on one instance: a power operation, patches, a change in place, or its deletion."""
         connection = self._connection()
         writer = Writer(connection, ref)
         if isinstance(operation, TagChange):
@@ -152,6 +160,12 @@ class AzureProvider:
             self._deletions.remember(ref, [name], await writer.delete_one(name))
         elif isinstance(operation, PowerOperation):
             self._failures.remember(ref, name, await writer.power(name, operation))
+        elif isinstance(operation, InstallPatches):
+            self._failures.remember(ref, name, await writer.install_patches(name, operation))
+        elif isinstance(operation, SetUserData):
+            self._failures.remember(ref, name, await writer.set_user_data(name, operation))
+        elif isinstance(operation, RemoveExtension):
+            await writer.remove_extension(name, operation.name)
         else:
             url = await writer.install(name, operation)
             self._failures.remember(ref, f"{name}/{operation.name}", url)

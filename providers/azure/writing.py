@@ -17,6 +17,7 @@ from azure.core import MatchConditions
 
 from providers.azure.documents.request_bodies import (
     extension_body,
+    patches_body,
     set_body,
     set_change,
     tags_body,
@@ -46,10 +47,12 @@ if TYPE_CHECKING:
     from providers.azure.http.responses import Answer
     from providers.base import (
         InstallExtension,
+        InstallPatches,
         InstanceRequest,
         ScaleSet,
         ScaleSetRef,
         ScaleSetRequest,
+        SetUserData,
     )
 
 _OPERATION = "azure-asyncoperation"
@@ -187,11 +190,40 @@ class Writer:
             PowerOperation.DEALLOCATE: self._vms.begin_deallocate,
             PowerOperation.RESTART: self._vms.begin_restart,
             PowerOperation.REDEPLOY: self._vms.begin_redeploy,
+            PowerOperation.REIMAGE: self._vms.begin_reimage,
+            PowerOperation.PERFORM_MAINTENANCE: self._vms.begin_perform_maintenance,
         }
-        if operation not in begin:
-            raise Rejected("OperationNotAllowed", f"{operation} is not supported")
         hook = _ResponseHook()
         call = begin[operation](self.ref.resource_group, name, **self._options(hook))
+        return (await self._send(call, hook)).headers.get(_OPERATION)
+
+    async def remove_extension(self, name: str, extension: str) -> None:
+        """Start to remove an extension. Azure answers 204 if the instance does not have it."""
+        hook = _ResponseHook()
+        call = self._extensions.begin_delete(
+            self.ref.resource_group, name, extension, **self._options(hook)
+        )
+        await self._send(call, hook)
+
+    async def install_patches(self, name: str, patches: InstallPatches) -> str | None:
+        """Start to install updates of the guest. Returns the URL of the operation."""
+        body = patches_body(patches)
+        hook = _ResponseHook()
+        call = self._vms.begin_install_patches(
+            self.ref.resource_group, name, cast("Any", body), **self._options(hook)
+        )
+        return (await self._send(call, hook)).headers.get(_OPERATION)
+
+    async def set_user_data(self, name: str, change: SetUserData) -> str | None:
+        """Start to replace the user data. The request has no other property, so it needs no etag.
+
+        Returns the URL of the operation.
+        """
+        body = {"properties": {"userData": change.user_data}}
+        hook = _ResponseHook()
+        call = self._vms.begin_update(
+            self.ref.resource_group, name, cast("Any", body), **self._options(hook)
+        )
         return (await self._send(call, hook)).headers.get(_OPERATION)
 
     async def tag(self, vm: Vm, change: Mapping[str, str | None]) -> None:

@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, TypeVar
 from providers.simulated.model.scenario import Call
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from providers.base import (
         Catalog,
+        Document,
+        Instance,
         InstanceRequest,
         NetworkQuestion,
         Operation,
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
         ScaleSetRequest,
         ScaleSetSnapshot,
         SweepOperation,
+        TrafficChange,
     )
     from providers.simulated.region import SimulatedRegion
 
@@ -80,7 +83,7 @@ class SimulatedProvider:
         self._call(Call.DELETE, names, lambda: self.region.delete_members(ref, names))
 
     async def operate(self, ref: ScaleSetRef, name: str, operation: Operation) -> None:
-        """Install an extension on one instance, delete it with a request of its own, or change its tags."""
+        """Start an operation on one instance: a power operation, patches, a change in place, or its deletion."""
         self._call(Call.OPERATE, (name,), lambda: self.region.operate(ref, name, operation))
 
     async def sweep(self, ref: ScaleSetRef, leftover: str, operation: SweepOperation) -> None:
@@ -91,6 +94,22 @@ class SimulatedProvider:
     async def delete_group(self, ref: ScaleSetRef) -> None:
         """Delete the scale set."""
         self._call(Call.DELETE_GROUP, (), lambda: self.region.delete_set(ref))
+
+    async def traffic(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> Mapping[str, bool]:
+        """Read whether a backend pool may send new connections to each of these instances that is in it."""
+        names = [one.name for one in instances]
+        return self._call(Call.OBSERVE, names, lambda: self.region.traffic(ref, pool, names))
+
+    async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
+        """Set admin states in a backend pool."""
+        self._call(Call.TRAFFIC, change.names, lambda: self.region.change_traffic(ref, change))
+
+    async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
+        """Whether instances can be created from an ARM ``imageReference``."""
+        del ref
+        return self._call(Call.CATALOG, (), lambda: self.region.image_exists(image))
 
     def _call(self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
         before = self.region.world.changes

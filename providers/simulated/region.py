@@ -5,10 +5,12 @@ Each call first applies everything that was due by now. Changes return when they
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, TypeVar
 
 from providers import regions
-from providers.base import Catalog, ScaleSetRef, ScaleSetSnapshot, SingleDelete
+from providers.base import Catalog, ScaleSetRef, ScaleSetSnapshot
+from providers.catalog import parse_image
 from providers.errors import ProviderError
 from providers.simulated.actions import creations, deletions, operations, orphans
 from providers.simulated.model import error_texts, locks, scale_sets
@@ -17,8 +19,14 @@ from providers.simulated.model.faults import changes_nothing, error_of
 from providers.simulated.model.offers import sizes_in
 from providers.simulated.model.records import LockRecord
 from providers.simulated.model.rng import SeededRng
-from providers.simulated.model.scenario import Scenario
-from providers.simulated.world import instances
+from providers.simulated.model.scenario import (
+    HealthFault,
+    ImageChange,
+    Maintenance,
+    Scenario,
+    with_addition,
+)
+from providers.simulated.world import backend_pools, images, instances
 from providers.simulated.world.networks import network_facts
 from providers.simulated.world.world import World
 
@@ -27,18 +35,19 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from providers.base import (
+        Document,
         InstanceRequest,
         LockLevel,
         NetworkQuestion,
         Operation,
         OrphanQuery,
-        PowerOperation,
         ScaleSet,
         ScaleSetRequest,
         SweepOperation,
+        TrafficChange,
     )
     from providers.simulated.model.records import InstanceRecord, OrphanRecord
-    from providers.simulated.model.scenario import Call
+    from providers.simulated.model.scenario import Addition, Call, Cure
 
 T = TypeVar("T")
 
@@ -170,13 +179,25 @@ class SimulatedRegion:
         self.world.run_due_events()
         deletions.delete_set(self.world, ref)
 
-    def operate(self, ref: ScaleSetRef, name: str, operation: Operation | PowerOperation) -> None:
-        """Start an operation on one instance: power operation, extension, deletion, or a change of its tags."""
+    def operate(self, ref: ScaleSetRef, name: str, operation: Operation) -> None:
+        """Start an operation on one instance: power operation, patches, deletion, or a change in place."""
         self.world.run_due_events()
-        if isinstance(operation, SingleDelete):
-            deletions.delete_one(self.world, ref, name)
-        else:
-            operations.operate(self.world, ref, name, operation)
+        operations.operate(self.world, ref, name, operation)
+
+    def traffic(self, ref: ScaleSetRef, pool: str, names: Sequence[str]) -> dict[str, bool]:
+        """For each of these instances that is in a backend pool, whether its admin state allows new connections."""
+        self.world.run_due_events()
+        return backend_pools.traffic(self.world, ref, pool, names)
+
+    def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
+        """Set admin states in a backend pool."""
+        self.world.run_due_events()
+        backend_pools.change_traffic(self.world, ref, change)
+
+    def image_exists(self, reference: Document) -> bool | None:
+        """Whether VMs can be created from an ARM ``imageReference``; None if it names no image."""
+        image = parse_image(reference)
+        return None if image is None else images.exists(self.scenario, image, self.clock.elapsed)
 
     def sweep(self, orphan: str, operation: SweepOperation) -> None:
         """Tag or delete an orphaned resource."""
@@ -213,6 +234,55 @@ class SimulatedRegion:
             for lock in self.world.own_locks
             if (lock.scope.lower(), lock.name) != (scope.lower(), name)
         ]
+
+    def add(self, *additions: Addition) -> None:
+        """Add parts to the scenario. Unlike ``use``, this keeps the counts of faults."""
+        self.world.run_due_events()
+        for addition in additions:
+            self.world.scenario = with_addition(self.scenario, addition)
+        self.world.changes += 1
+
+    def make_unhealthy(
+        self,
+        name: str | None = None,
+        *,
+        zone: str | None = None,
+        seconds: float = inf,
+        cured_by: Cure | None = None,
+        after_restart: bool = False,
+    ) -> None:
+        """Make one VM, or those of a zone, unhealthy from now on; see ``HealthFault``."""
+        now = self.clock.elapsed
+        self.add(HealthFault(name, zone, now, now + seconds, cured_by, after_restart))
+
+    def offer_maintenance(self, name: str | None = None, *, zone: str | None = None) -> None:
+        """Offer planned maintenance for a week: for one VM, or for those that exist now."""
+        self.add(Maintenance(self.clock.elapsed, name, zone))
+
+    def publish_image(self, version: str, image: str | None = None) -> None:
+        """Make ``version`` the latest of an image, or of every image."""
+        self.add(ImageChange(self.clock.elapsed, image, version))
+
+    def delete_image(self, version: str | None = None, image: str | None = None) -> None:
+        """Delete one version or all versions of an image, or of every image."""
+        self.add(ImageChange(self.clock.elapsed, image, version, delete=True))
+
+    def vm(self, name: str) -> InstanceRecord | None:
+        """The record of the VM with this name, with user data and settings of extensions; None if there is none."""
+        self.world.run_due_events()
+        return next((one for one in self.world.vms if one.name.lower() == name.lower()), None)
+
+    def gets_connections(self, name: str, pool: str | None = None) -> bool:
+        """Whether a VM runs, is healthy and is not Down in the backend pool; without ``pool``, in one of its pools."""
+        record = self.vm(name)
+        return record is not None and backend_pools.gets_connections(self.world, record, pool)
+
+    def operations_of(self, name: str) -> tuple[str, ...]:
+        """The power operations and ``installPatches`` that were started on a VM, in order, also after its deletion."""
+        record = self.vm(name)
+        if record is None:
+            return self.world.operations_of_deleted.get(name.lower(), ())
+        return tuple(one.operation for one in record.operations)
 
     def _asked(self, ref: ScaleSetRef, names: Sequence[str]) -> list[InstanceRecord]:
         found = {name.casefold(): self.world.vms.member(ref, name) for name in names}

@@ -191,6 +191,7 @@ def _saved(world: World) -> Saved:
         documents=world.documents,
         installations=tuple(world.faults.installations),
         deletions=tuple(world.faults.deletions),
+        operations_of_deleted=world.operations_of_deleted,
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from copy import deepcopy
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -75,6 +76,20 @@ VM_WITH_PUBLIC_IP: Document = {
     },
 }
 """A VM document like ``VM_DOCUMENT``, with a public IP address."""
+
+GALLERY_IMAGE = f"{REF.resource_group_id}/providers/Microsoft.Compute/galleries/shop/images/web"
+BALANCER = f"{REF.resource_group_id}/providers/Microsoft.Network/loadBalancers/front"
+POOL = f"{BALANCER}/backendAddressPools/web"
+
+
+def a_vm_document(image: Document | None = None, pool: str = POOL) -> Document:
+    """A VM document like ``VM_DOCUMENT`` with an image, by default of a gallery, and a NIC in a backend pool."""
+    document: Any = deepcopy(VM_DOCUMENT)
+    document["storageProfile"]["imageReference"] = image or {"id": GALLERY_IMAGE}
+    (nic,) = document["networkProfile"]["networkInterfaceConfigurations"]
+    (address,) = nic["properties"]["ipConfigurations"]
+    address["properties"]["loadBalancerBackendAddressPools"] = [{"id": pool}]
+    return dict(document)
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:

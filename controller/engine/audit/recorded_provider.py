@@ -22,10 +22,14 @@ from controller.engine.audit.trail import TrailError
 from controller.formats.text import time_text
 from providers.base import (
     InstallExtension,
+    InstallPatches,
     InstanceRequest,
+    RemoveExtension,
     ScaleSetRequest,
+    SetUserData,
     SingleDelete,
     TagChange,
+    TrafficChange,
 )
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call, Middleware
@@ -248,7 +252,7 @@ def _request_document(change: Change) -> dict[str, Json]:
 
 
 def _resource_document(change: Change) -> dict[str, Json]:
-    """For a scale set or a new VM. The template is identified by its fingerprint, which is one of the tags."""
+    """For a scale set, a backend pool or a new VM. The template is identified by its fingerprint, which is one of the tags."""
     match change.request:
         case ScaleSetRequest() as group:
             return {
@@ -265,6 +269,12 @@ def _resource_document(change: Change) -> dict[str, Json]:
                 "priority": str(member.priority),
                 "tags": _own_tags(member.tags),
             }
+        case TrafficChange() as traffic:
+            return {
+                "pool": traffic.pool,
+                "stop": list(traffic.stop),
+                "restore": list(traffic.restore),
+            }
         case _:
             return {}
 
@@ -275,9 +285,14 @@ def _operation_document(operation: object) -> dict[str, Json]:
             return {"batch": False}
         case TagChange():
             return {"operation": "tag", **_tags_of(operation)}
-        case InstallExtension():
+        case InstallExtension() | RemoveExtension():
             # Only the name, because the settings may contain secrets.
-            return {"operation": "installExtension", "extension": operation.name}
+            verb = "install" if isinstance(operation, InstallExtension) else "remove"
+            return {"operation": f"{verb}Extension", "extension": operation.name}
+        case SetUserData():
+            return {"operation": "setUserData"}
+        case InstallPatches():
+            return {"operation": "installPatches", "os": operation.os}
         case _:
             return {"operation": str(operation)}
 

@@ -13,7 +13,14 @@ from providers.base import Priority
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.base import InstallExtension, InstanceRequest, Json, ScaleSetRef, ScaleSetRequest
+    from providers.base import (
+        InstallExtension,
+        InstallPatches,
+        InstanceRequest,
+        Json,
+        ScaleSetRef,
+        ScaleSetRequest,
+    )
 
 _PLAN = "plan"
 _EXTENSIONS = "extensions"
@@ -75,6 +82,16 @@ def vm_body(ref: ScaleSetRef, request: InstanceRequest) -> dict[str, Json]:
 def extension_body(ref: ScaleSetRef, extension: InstallExtension) -> dict[str, Json]:
     """An extension of a VM, in the VM's location."""
     return {"location": ref.location, "properties": dict(extension.document)}
+
+
+def patches_body(patches: InstallPatches) -> dict[str, Json]:
+    """An installation of critical and security updates that takes at most two hours."""
+    parameters = "windowsParameters" if patches.os.lower() == "windows" else "linuxParameters"
+    return {
+        "maximumDuration": "PT2H",
+        "rebootSetting": "IfRequired",
+        parameters: {"classificationsToInclude": ["Critical", "Security"]},
+    }
 
 
 def tags_body(now: Mapping[str, str], change: Mapping[str, str | None]) -> dict[str, Json]:

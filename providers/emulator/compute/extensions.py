@@ -19,20 +19,26 @@ from providers.simulated.model.scenario import Call
 from providers.simulated.world import extensions
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.model.records import ExtensionRecord, InstanceRecord
 
 
 def put(emulator: Emulator, request: Request) -> Reply:
-    """Install an extension (201) or change it (200). Answers never contain protected settings."""
+    """Install an extension (201) or replace it (200). Answers never contain protected settings."""
+    return _install(emulator, request, {})
+
+
+def _install(emulator: Emulator, request: Request, kept: Mapping[str, object]) -> Reply:
     record = _vm(emulator, request)
     body = request.document()
     extension = extensions.install(
         emulator.world,
         record,
         request.params["extension"],
-        mapping_in(body, "properties"),
+        {**kept, **mapping_in(body, "properties")},
         tags=tags_in(body),
     )
     operation = start_timed_operation(
@@ -45,18 +51,24 @@ def put(emulator: Emulator, request: Request) -> Reply:
 
 def change(emulator: Emulator, request: Request) -> Reply:
     """Change an existing extension; 404 if it does not exist."""
-    get(emulator, request)
-    return put(emulator, request)
+    return _install(emulator, request, _extension(emulator, request).properties)
 
 
 def get(emulator: Emulator, request: Request) -> Reply:
     """Show an extension."""
+    found = _extension(emulator, request)
+    return Reply(
+        200, extension_document(existing(emulator, request), found, emulator.now), indented=True
+    )
+
+
+def _extension(emulator: Emulator, request: Request) -> ExtensionRecord:
     record = existing(emulator, request)
     name = request.params["extension"]
     found = extensions.find(record, name, emulator.now)
     if found is None:
         raise resource_missing(VM, f"{record.name}/extensions/{name}", request.params["group"])
-    return Reply(200, extension_document(record, found, emulator.now), indented=True)
+    return found
 
 
 def list_all(emulator: Emulator, request: Request) -> Reply:
@@ -69,8 +81,7 @@ def delete(emulator: Emulator, request: Request) -> Reply:
     """Start to remove an extension (202); 204 if it does not exist."""
     record = _vm(emulator, request)
     name = request.params["extension"]
-    locks.check_delete(emulator.world.locks(), f"{record.id}/extensions/{name}")
-    seconds = extensions.remove(emulator.world, record, name)
+    seconds = extensions.uninstall(emulator.world, record, name)
     if not seconds:
         return Reply(204)
     return accepted(emulator, request, start_timed_operation(emulator, record, seconds), status=202)

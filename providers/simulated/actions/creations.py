@@ -12,7 +12,7 @@ from providers.simulated.model.faults import failed_allocation
 from providers.simulated.model.lifecycle import Phase
 from providers.simulated.model.records import ScaleSetRecord
 from providers.simulated.model.scenario import Allocation
-from providers.simulated.world import instances, resources
+from providers.simulated.world import health, images, instances, resources
 
 if TYPE_CHECKING:
     from providers.base import InstanceRequest, ScaleSetRef, ScaleSetRequest, SizeFacts
@@ -93,11 +93,19 @@ def _begin(world: World, ref: ScaleSetRef, request: InstanceRequest, facts: Size
     if shortage is not None:
         raise error_texts.quota_exceeded(shortage, ref.location)
     now = world.clock.elapsed
+    version = images.resolve(world.scenario, request.document, ref.location, now)
     record = instances.accepted(ref, request, at=now, lag=world.scenario.list_lag, rng=world.rng)
+    record = health.with_custom_data(
+        replace(record, image_version=version), request.document, world.scenario
+    )
     for part in record.resources:
         # A NIC that remained from an earlier VM of this name has the same ARM id and now belongs to the new VM.
         world.orphans.pop(part.id.lower(), None)
-    fate = planned_failure(world, record, Phase.CREATING) or world.faults.creation(record, now)
+    fate = (
+        planned_failure(world, record, Phase.CREATING)
+        or world.faults.creation(record, now)
+        or health.provisioning_failure(record, world.scenario, now)
+    )
     world.begin(replace(record, fate=fate), Phase.CREATING, now)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from providers.catalog import ImageKind
 from providers.errors import (
     Conflict,
     Forbidden,
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from providers.base import ScaleSetRef
+    from providers.catalog import Image
     from providers.simulated.model.quota import Shortage
 
 _GUIDANCE = "Read more about improving likelihood of allocation success at http://aka.ms/allocation-guidance"
@@ -332,6 +334,8 @@ def no_answer() -> OutcomeUnknown:
 
 def forbidden(call: str) -> Forbidden:
     """The identity lacks the permission for a call of the provider interface."""
+    if call == "traffic":
+        return pool_forbidden("the backend pool", "write")
     kind = "virtualMachines" if call in {"create", "operate"} else "virtualMachineScaleSets"
     verb = {"observe": "read", "catalog": "read", "delete": "delete/action"}.get(call, "write")
     return Forbidden(
@@ -384,4 +388,55 @@ def extension_failed(instance: str, extension: str = "HealthExtension") -> Probl
         "VMExtensionProvisioningError",
         f"VM has reported a failure when processing extension '{extension}' of VM '{instance}'. "
         'Error message: "Enable failed: the handler exited with code 1".',
+    )
+
+
+def os_provisioning_failed(instance: str) -> Problem:
+    """The guest could not be configured; the VM is running (own text)."""
+    return Problem(
+        "OSProvisioningClientError",
+        f"OS provisioning for VM '{instance}' failed. Make sure that the image was properly prepared.",
+    )
+
+
+def maintenance_not_offered(instance: str) -> Rejected:
+    """No planned maintenance is offered for the VM."""
+    return not_allowed(
+        f"Operation 'performMaintenance' is not allowed on VM '{instance}' since the Subscription of this VM "
+        "is not eligible."
+    )
+
+
+def image_missing(image: Image, location: str) -> NotFound:
+    """The image or its version does not exist (own text for a managed image)."""
+    version = image.version or "latest"
+    if image.kind is ImageKind.MARKETPLACE:
+        return NotFound(
+            "PlatformImageNotFound",
+            f"The platform image '{image.name}:{version}' is not available. Verify that all fields in the "
+            "storage profile are correct.",
+        )
+    if image.kind is ImageKind.MANAGED:
+        return NotFound(
+            "NotFound", f"The Image '{image.name}' cannot be found in '{location}' region."
+        )
+    return NotFound(
+        "GalleryImageNotFound",
+        f"The gallery image {image.name}/versions/{version} is not available in {location} region. Please "
+        "contact image owner to replicate to this region, or change your requested region.",
+    )
+
+
+def pool_missing(pool: str) -> NotFound:
+    """The backend pool does not exist."""
+    return NotFound("NotFound", f"Resource {pool} not found.")
+
+
+def pool_forbidden(pool: str, verb: str) -> Forbidden:
+    """The identity may not ``read`` or ``write`` a backend pool."""
+    return Forbidden(
+        "AuthorizationFailed",
+        "The client does not have authorization to perform action "
+        f"'Microsoft.Network/loadBalancers/backendAddressPools/{verb}' over scope '{pool}' or the scope is "
+        "invalid. If access was recently granted, please refresh your credentials.",
     )

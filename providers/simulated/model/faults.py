@@ -21,6 +21,7 @@ if TYPE_CHECKING:
         CallFault,
         CreationFault,
         ExtensionFault,
+        InPlace,
         Scenario,
     )
 
@@ -86,6 +87,16 @@ class Faults:
                 self.deletions[index] += 1
                 found |= fault.skip < self.deletions[index] <= fault.skip + fault.times
         return found
+
+
+def check_changeable(
+    scenario: Scenario, record: InstanceRecord, change: InPlace, at: float
+) -> None:
+    """Raise ``Rejected`` if the scenario refuses this change in place."""
+    for fault in scenario.refused_changes:
+        named = fault.instance is None or _has_name(fault.instance, [record.name])
+        if named and fault.change in {None, change} and fault.since <= at < fault.until:
+            raise error_texts.property_fixed(change.value)
 
 
 def changes_nothing(fault: CallFault) -> bool:

@@ -30,6 +30,7 @@ class Phase(StrEnum):
     REDEPLOYING = "redeploying"
     REIMAGING = "reimaging"
     MAINTAINING = "maintaining"
+    PATCHING = "patching"
     DELETING = "deleting"
     DELETED = "gone"
 
@@ -63,6 +64,8 @@ TRANSITIONS = {
     Phase.REIMAGING: Transition(Phase.RUNNING, (60, 120)),
     # Platform maintenance that was started early.
     Phase.MAINTAINING: Transition(Phase.RUNNING, (60, 180)),
+    # Updates of the guest are installed, with a reboot.
+    Phase.PATCHING: Transition(Phase.RUNNING, (180, 300)),
     # The VM is deleted, together with the resources whose delete option is Delete.
     Phase.DELETING: Transition(Phase.DELETED, (30, 60)),
 }
@@ -85,6 +88,7 @@ AZURE_STATES = {
     Phase.REDEPLOYING: (ProvisioningState.UPDATING, PowerState.STARTING),
     Phase.REIMAGING: (ProvisioningState.UPDATING, PowerState.STARTING),
     Phase.MAINTAINING: (ProvisioningState.UPDATING, PowerState.RUNNING),
+    Phase.PATCHING: (ProvisioningState.UPDATING, PowerState.RUNNING),
     Phase.DELETING: (ProvisioningState.DELETING, PowerState.UNKNOWN),
 }
 
@@ -117,6 +121,14 @@ POWER_RULES = {
     PowerOperation.REIMAGE: PowerRule(_UP | {Phase.STOPPED}, Phase.REIMAGING),
     PowerOperation.PERFORM_MAINTENANCE: PowerRule(_UP, Phase.MAINTAINING),
 }
+
+INSTALL_PATCHES = "installPatches"
+PATCH_RULE = PowerRule(_UP, Phase.PATCHING)
+
+# After these operations a VM runs on another host.
+NEW_HOST: frozenset[str] = frozenset(
+    {PowerOperation.REDEPLOY, PowerOperation.PERFORM_MAINTENANCE, PowerOperation.DEALLOCATE}
+)
 
 # In these phases the operation is accepted and changes nothing.
 UNCHANGED_IN = {

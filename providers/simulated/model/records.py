@@ -71,6 +71,14 @@ class ExtensionRecord:
 
 
 @dataclass(frozen=True, slots=True)
+class PastOperation:
+    """A power operation or ``installPatches`` that was started on a VM, by its name in ARM."""
+
+    operation: str
+    at: float
+
+
+@dataclass(frozen=True, slots=True)
 class InstanceRecord:
     """A VM.
 
@@ -81,6 +89,10 @@ class InstanceRecord:
         batch: Number of the batch deletion that is deleting it.
         former: The phase to return to if that batch is cancelled.
         protected: Whether a protection policy forbids scale-in.
+        image_version: The exact version of its image; None if that has no versions, and in older files.
+        down_in: The backend pools in which its admin state is Down, in lower case.
+        updating_until: When its last change of user data ends.
+        custom_data_contains: The texts of the scenario's bad templates that its custom data contained.
     """
 
     ref: ScaleSetRef
@@ -92,7 +104,7 @@ class InstanceRecord:
     created_at: float
     listed_from: float
     life: CurrentPhase
-    document: Mapping[str, object]
+    document: Mapping[str, object] = field(repr=False)
     tags: Mapping[str, str] = field(default_factory=dict)
     resources: tuple[Resource, ...] = ()
     eviction_policy: str | None = None
@@ -105,6 +117,11 @@ class InstanceRecord:
     batch: int | None = None
     former: CurrentPhase | None = None
     protected: bool = False
+    image_version: str | None = None
+    operations: tuple[PastOperation, ...] = ()
+    down_in: tuple[str, ...] = ()
+    updating_until: float = 0.0
+    custom_data_contains: tuple[str, ...] = ()
 
     @property
     def id(self) -> str:

@@ -39,6 +39,7 @@ class Saved:
     documents: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
     installations: tuple[int, ...] = ()
     deletions: tuple[int, ...] = ()
+    operations_of_deleted: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
 
 SAVED = TypeAdapter(Saved)

@@ -5,10 +5,10 @@ nothing fails. Times and durations are in seconds.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from math import inf
-from typing import Annotated
+from typing import Annotated, Any, TypeAlias
 
 from pydantic import ConfigDict, Field
 from pydantic.alias_generators import to_camel
@@ -45,6 +45,7 @@ class Call(StrEnum):
     SWEEP = "sweep"
     DELETE_GROUP = "deleteGroup"
     POLL = "poll"
+    TRAFFIC = "traffic"
 
 
 class CallFailure(StrEnum):
@@ -74,6 +75,38 @@ class CreationOutcome(StrEnum):
     OS_TIMED_OUT = "OSProvisioningTimedOut"
     EXTENSION_FAILED = "VMExtensionProvisioningError"
     STUCK = "stuck"
+
+
+class TemplateOutcome(StrEnum):
+    """What happens to the VMs of a bad template."""
+
+    NEVER_HEALTHY = "neverHealthy"
+    BECOMES_UNHEALTHY = "becomesUnhealthy"
+    PROVISIONING_FAILS = "provisioningFails"
+
+
+class Cure(StrEnum):
+    """What makes an unhealthy VM healthy again: any boot, another host, or a new OS disk."""
+
+    RESTART = "restart"
+    REDEPLOY = "redeploy"
+    REIMAGE = "reimage"
+
+
+class PoolProblem(StrEnum):
+    """Why the admin state in a backend pool cannot be used."""
+
+    NO_PROBE = "noProbe"
+    WRITE_FORBIDDEN = "writeForbidden"
+    FORBIDDEN = "forbidden"
+    MISSING = "missing"
+
+
+class InPlace(StrEnum):
+    """What can be changed on a VM that keeps running, besides tags."""
+
+    USER_DATA = "userData"
+    EXTENSIONS = "extensions"
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,6 +281,94 @@ class KnownSubnet:
 
 
 @dataclass(frozen=True, slots=True)
+class BadTemplate:
+    """VMs that do not work because of their image, or because their template contains a text.
+
+    ``image`` is an exact version, or the name of an image with or without its version. ``after``: seconds from the
+    creation or the last change in place until ``BECOMES_UNHEALTHY`` applies.
+    """
+
+    __pydantic_config__ = _STRICT
+    image: str | None = None
+    contains: str | None = None
+    outcome: TemplateOutcome = TemplateOutcome.NEVER_HEALTHY
+    after: Seconds = 600.0
+    since: Since = 0.0
+    until: Seconds = inf
+
+    def __post_init__(self) -> None:
+        if not self.image and not self.contains:
+            raise ValueError("a bad template needs image or contains")
+
+
+@dataclass(frozen=True, slots=True)
+class HealthFault:
+    """VMs that are unhealthy for a time: one, those of a zone, or all.
+
+    ``after_restart``: only after the VM's first power operation or patch in that time.
+    """
+
+    __pydantic_config__ = _STRICT
+    instance: str | None = None
+    zone: str | None = None
+    since: Since = 0.0
+    until: Seconds = inf
+    cured_by: Cure | None = None
+    after_restart: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Maintenance:
+    """Planned maintenance that is offered from ``at``: for one VM, or for those that exist at that time."""
+
+    __pydantic_config__ = _STRICT
+    at: Seconds = 0.0
+    instance: str | None = None
+    zone: str | None = None
+    duration: Annotated[float, Field(gt=0, le=365 * 86400)] = 7 * 86400.0
+
+
+@dataclass(frozen=True, slots=True)
+class ImageChange:
+    """A version of an image is published or deleted. Without ``version``, the whole image is deleted.
+
+    ``image`` is ``publisher:offer:sku`` or an id without a version; None matches every image.
+    """
+
+    __pydantic_config__ = _STRICT
+    at: Seconds = 0.0
+    image: str | None = None
+    version: str | None = None
+    delete: bool = False
+
+    def __post_init__(self) -> None:
+        if not self.version and not self.delete:
+            raise ValueError("a change of an image needs version or delete")
+
+
+@dataclass(frozen=True, slots=True)
+class PoolFault:
+    """A backend pool whose admin states cannot be used. ``pool`` is its ARM id or name; None matches every pool."""
+
+    __pydantic_config__ = _STRICT
+    problem: PoolProblem
+    pool: str | None = None
+    since: Since = 0.0
+    until: Seconds = inf
+
+
+@dataclass(frozen=True, slots=True)
+class RefusedChange:
+    """Changes in place that fail with ``PropertyChangeNotAllowed``. New extensions can still be installed."""
+
+    __pydantic_config__ = _STRICT
+    change: InPlace | None = None
+    instance: str | None = None
+    since: Since = 0.0
+    until: Seconds = inf
+
+
+@dataclass(frozen=True, slots=True)
 class Scenario:
     """The scenario of a region.
 
@@ -281,3 +402,31 @@ class Scenario:
     strict: bool = False
     resources: tuple[str, ...] = ()
     subnets: tuple[KnownSubnet, ...] = ()
+    bad_templates: tuple[BadTemplate, ...] = ()
+    unhealthy: tuple[HealthFault, ...] = ()
+    maintenance: tuple[Maintenance, ...] = ()
+    images: tuple[ImageChange, ...] = ()
+    backend_pools: tuple[PoolFault, ...] = ()
+    refused_changes: tuple[RefusedChange, ...] = ()
+
+
+Addition: TypeAlias = (
+    BadTemplate | HealthFault | Maintenance | ImageChange | PoolFault | RefusedChange
+)
+"""The parts of a scenario that have no state, so that they can be added to a running region."""
+
+_FIELDS: Mapping[type, str] = {
+    BadTemplate: "bad_templates",
+    HealthFault: "unhealthy",
+    Maintenance: "maintenance",
+    ImageChange: "images",
+    PoolFault: "backend_pools",
+    RefusedChange: "refused_changes",
+}
+
+
+def with_addition(scenario: Scenario, addition: Addition) -> Scenario:
+    """The scenario with one more part."""
+    name = _FIELDS[type(addition)]
+    changed: dict[str, Any] = {name: (*getattr(scenario, name), addition)}
+    return replace(scenario, **changed)

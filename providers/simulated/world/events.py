@@ -118,7 +118,7 @@ def _change(world: World, event: ForeignEdit, record: InstanceRecord, at: float)
     if event.delete:
         world.begin(edited, Phase.DELETING, at)
     elif event.operation is not None:
-        world.begin(edited, POWER_RULES[event.operation].to, at)
+        world.begin_operation(edited, event.operation.value, POWER_RULES[event.operation].to, at)
     else:
         world.store(replace(edited, etag=edited.etag + 1))
 

@@ -6,10 +6,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.base import Extension, Failure, PowerState, ProvisioningState
-from providers.simulated.model import error_texts
+from providers.simulated.model import error_texts, locks
 from providers.simulated.model.documents import copy_document
+from providers.simulated.model.faults import check_changeable
 from providers.simulated.model.lifecycle import AZURE_STATES, Phase
 from providers.simulated.model.records import ExtensionRecord
+from providers.simulated.model.scenario import InPlace
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -57,12 +59,28 @@ def install(
     *,
     tags: Mapping[str, str] | None = None,
 ) -> ExtensionRecord:
-    """Start to install an extension, or to change the existing one of that name. Raises ``Conflict``."""
+    """Start to install an extension, or to replace the existing one of that name. Raises ``Conflict`` or ``Rejected``."""
+    _check_change(world, record, name)
+    return begin(world, record, name, properties, tags=tags)
+
+
+def uninstall(world: World, record: InstanceRecord, name: str) -> float:
+    """Like ``remove``, but raises the errors with which Azure refuses it."""
+    locks.check_delete(world.locks(), f"{record.id}/extensions/{name}")
+    if find(record, name, world.clock.elapsed) is not None:
+        _check_change(world, record, name)
+    return remove(world, record, name)
+
+
+def _check_change(world: World, record: InstanceRecord, name: str) -> None:
+    now = world.clock.elapsed
     if record.life.phase is Phase.DELETING:
         raise error_texts.marked_for_deletion("Update VM", record.name)
     if AZURE_STATES[record.life.phase][1] is not PowerState.RUNNING:
         raise error_texts.extensions_need_power()
-    return begin(world, record, name, properties, tags=tags)
+    before = find(record, name, now)
+    if before is not None and before.problem is None:
+        check_changeable(world.scenario, record, InPlace.EXTENSIONS, now)
 
 
 def begin(
@@ -87,7 +105,7 @@ def begin(
     due = now + after + world.rng.uniform(*_INSTALL_SECONDS)
     extension = ExtensionRecord(
         name=name if before is None else before.name,
-        properties={**(before.properties if before else {}), **public_properties},
+        properties=public_properties,
         due=due,
         again=before is not None,
         problem=None if problem is None else replace(problem, at=due),

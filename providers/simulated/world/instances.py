@@ -19,7 +19,7 @@ from providers.simulated.model.capacity import not_offered, zone_is_down
 from providers.simulated.model.documents import copy_document
 from providers.simulated.model.lifecycle import AZURE_STATES, Phase
 from providers.simulated.model.records import CurrentPhase, InstanceRecord
-from providers.simulated.world import extensions, resources
+from providers.simulated.world import extensions, health, maintenance, resources
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
@@ -146,12 +146,14 @@ def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> In
     provisioning, power = AZURE_STATES[record.life.phase]
     up = record.life.phase in {Phase.RUNNING, Phase.DEGRADED}
     has_health = up and extensions.reports_health(record, clock.elapsed)
-    health = record.health if has_health else Health.UNKNOWN
-    if provisioning is ProvisioningState.SUCCEEDED and extensions.is_busy(record, clock.elapsed):
+    reported = health.of(record, scenario, clock.elapsed) if has_health else Health.UNKNOWN
+    is_busy = record.updating_until > clock.elapsed or extensions.is_busy(record, clock.elapsed)
+    if provisioning is ProvisioningState.SUCCEEDED and is_busy:
         provisioning = ProvisioningState.UPDATING
     if zone_is_down(scenario, record.zone, clock.elapsed):
-        power, health = PowerState.UNKNOWN, Health.UNKNOWN
+        power, reported = PowerState.UNKNOWN, Health.UNKNOWN
     problem = record.problem
+    offer = maintenance.offer(record, scenario, clock.elapsed)
     return Instance(
         name=record.name,
         zone=record.zone,
@@ -160,7 +162,7 @@ def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> In
         priority=record.priority,
         provisioning_state=provisioning,
         power_state=power,
-        health=health,
+        health=reported,
         created_at=clock.at(record.created_at),
         tags=dict(record.tags),
         resources=tuple(resource.id for resource in record.resources),
@@ -168,11 +170,16 @@ def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> In
         document=cast("Document", _shown_document(record)),
         extensions=extensions.shown(record, clock),
         owned_resources=tuple(part.id for part in record.resources if not part.kept),
+        image_version=record.image_version,
+        maintenance_until=None if offer is None else clock.at(offer.at + offer.duration),
+        is_patching=record.life.phase is Phase.PATCHING,
     )
 
 
 def _shown_document(record: InstanceRecord) -> dict[str, object]:
     document = dict(record.document)
+    # Azure shows user data only on request.
+    document.pop("userData", None)
     document["hardwareProfile"] = {"vmSize": record.size}
     document["priority"] = record.priority.value
     if record.ref.name:

@@ -14,7 +14,12 @@ from providers.simulated.model import error_texts, locks
 from providers.simulated.model.capacity import zone_is_down
 from providers.simulated.model.faults import Faults, failed_allocation
 from providers.simulated.model.lifecycle import STARTING_UP, TRANSITIONS, Phase
-from providers.simulated.model.records import CurrentPhase, DeletedInstance, LockRecord
+from providers.simulated.model.records import (
+    CurrentPhase,
+    DeletedInstance,
+    LockRecord,
+    PastOperation,
+)
 from providers.simulated.model.scenario import Allocation
 from providers.simulated.model.vm_index import VmIndex
 from providers.simulated.world import events, resources
@@ -40,6 +45,7 @@ if TYPE_CHECKING:
     ]
 
 _EVENT = "event:"
+_REMEMBERED_VMS = 1000
 
 
 class World:
@@ -47,6 +53,7 @@ class World:
 
     Attributes:
         recently_deleted: Deleted VMs that lists may still contain.
+        operations_of_deleted: The operations that the last deleted VMs had, by name in lower case.
         documents: JSON documents of resources that only the emulator knows, by key.
         on_transition: Called when a VM or scale set changes its phase, with its key, its new record (None: deleted)
             and the time.
@@ -67,6 +74,7 @@ class World:
         self.orphans: dict[str, OrphanRecord] = {}
         self.own_locks: list[LockRecord] = []
         self.documents: dict[str, Mapping[str, object]] = {}
+        self.operations_of_deleted: dict[str, tuple[str, ...]] = {}
         self.on_transition: TransitionListener | None = None
         self.changes = 0
         self.turn = 0
@@ -99,6 +107,7 @@ class World:
         self.orphans = {orphan.id.lower(): orphan for orphan in saved.leftovers}
         self.own_locks = list(saved.locks)
         self.documents = dict(saved.documents)
+        self.operations_of_deleted = dict(saved.operations_of_deleted)
         counts = (saved.calls, saved.creations, saved.installations, saved.deletions)
         self.faults = Faults(self.scenario, *counts)
         self.pending, self.waiting = list(saved.pending), list(saved.waiting)
@@ -154,6 +163,13 @@ class World:
         begun = self.store(replace(record, life=life, etag=record.etag + 1))
         self._notify(begun.key, begun, at)
         return begun
+
+    def begin_operation(
+        self, record: InstanceRecord, operation: str, phase: Phase, at: float
+    ) -> None:
+        """Start the phase of an operation, and add the operation to the VM's history."""
+        history = (*record.operations, PastOperation(operation, at))
+        self.begin(replace(record, operations=history), phase, at)
 
     def store(self, record: InstanceRecord) -> InstanceRecord:
         """Store a VM."""
@@ -265,9 +281,17 @@ class World:
         for orphan in resources.remaining_after(record, locked, at, everything=everything):
             self.orphans[orphan.id.lower()] = orphan
         self.vms.drop(record)
+        self._remember_operations(record)
         self.recently_deleted.append(DeletedInstance(record, at + self.scenario.list_lag))
         self._touch(record.ref)
         self._notify(record.key, None, at)
+
+    def _remember_operations(self, record: InstanceRecord) -> None:
+        remembered = self.operations_of_deleted
+        if record.operations:
+            remembered[record.name.lower()] = tuple(one.operation for one in record.operations)
+        if len(remembered) > _REMEMBERED_VMS:
+            del remembered[next(iter(remembered))]
 
     def _touch(self, ref: ScaleSetRef) -> None:
         # Azure changes the scale set's etag when a batch deletion is complete.

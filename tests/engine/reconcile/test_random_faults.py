@@ -71,7 +71,7 @@ class RandomRun:
 def a_call_fault(rng: Random) -> CallFault:
     """A call that fails a few times."""
     return CallFault(
-        call=rng.choice([call for call in Call if call is not Call.DELETE_GROUP]),
+        call=rng.choice([call for call in Call if call not in {Call.DELETE_GROUP, Call.TRAFFIC}]),
         error=rng.choice(list(CallFailure)),
         times=rng.choice([1, 1, 2, 5]),
         skip=rng.randrange(6),

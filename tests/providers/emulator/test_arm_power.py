@@ -26,6 +26,7 @@ def power_of(client: Client) -> str:
 def test_power_operations(operation: str, during: str, after: str) -> None:
     """Each power operation returns 202 and leads to the expected power state."""
     client = a_client_with_scale_set(instances=1)
+    client.emulator.region.offer_maintenance()
     started = client.send("POST", f"{VM}/{operation}")
     assert (started.status, started.text) == (202, "")
     assert {"azure-asyncoperation", "location"} <= started.headers.keys()

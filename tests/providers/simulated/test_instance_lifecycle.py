@@ -89,6 +89,7 @@ def test_operations(
 ) -> None:
     """Each power operation has its states during and after it."""
     region = a_region(instances=1)
+    region.offer_maintenance()
     region.operate(REF, "web-000001", operation)
     assert states_of(region) == during
     region.clock.advance(180)
