@@ -144,7 +144,8 @@ class FaultyProvider(Middleware):
     ) -> None:
         world, process = self._world, self._process
         late = world.occurs(Fault.LATE)
-        await pass_time(world.rng.uniform(5, 240) if late else world.rng.uniform(0.01, 0.3))
+        delay = world.rng.uniform(5, 240) if late else world.rng.uniform(0.01, 0.3)
+        await pass_time(world.next_delays.pop(change.verb, delay))
         outcome = "ok"
         try:
             self._maybe_fail(change.ref, change.verb)

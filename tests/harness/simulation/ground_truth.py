@@ -33,7 +33,8 @@ class GroundTruth:
     """The true state of the region and the history of the run. ``evidence`` are the audit trails by host.
 
     ``deleted_by`` is the process that deleted each VM, ``deleted_after_crash`` are VMs whose deletion arrived after
-    its process was killed. ``creations_sent`` are the desired replicas at the time of each recent creation,
+    its process was killed, ``reported_deletions`` the daemon that got Azure's answer and reported it.
+    ``creations_sent`` are the desired replicas at the time of each recent creation,
     ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
@@ -49,6 +50,7 @@ class GroundTruth:
         self.fleet_views: dict[tuple[Process, str], FleetView] = {}
         self.deleted_by: dict[str, str] = {}
         self.deleted_after_crash: set[str] = set()
+        self.reported_deletions: dict[str, Process] = {}
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, dict[str, int]]]] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
@@ -142,6 +144,7 @@ class GroundTruth:
     def reset_names(self) -> None:
         """Forget all names after everything was deleted by others, because serial numbers start again."""
         self.deleted_by.clear()
+        self.reported_deletions.clear()
         self.without_extensions.clear()
         # Processes still act on what they have read.
         for key, view in self.fleet_views.items():
@@ -152,6 +155,9 @@ class GroundTruth:
         """Forget the observations of ended processes. Names of deleted VMs are kept."""
         alive = self.world.controllers.processes
         self.fleet_views = {key: view for key, view in self.fleet_views.items() if key[0] in alive}
+        self.reported_deletions = {
+            name: who for name, who in self.reported_deletions.items() if who in alive
+        }
         self.last_reported = {
             key: reported for key, reported in self.last_reported.items() if key[0] in alive
         }
@@ -167,14 +173,11 @@ class GroundTruth:
     def is_leak(self, leftover: OrphanRecord) -> bool:
         """Whether an orphaned resource should have been deleted: it belonged to a VM that was created and deleted by us.
 
-        Only marked resources count, because only the process that deleted a VM knows what belonged to it. A disk also
-        counts if a new VM uses the name of the deleted one and the disk is at least a minute older. NICs and
+        A disk also counts if a new VM uses the name of the deleted one and the disk is at least a minute older. NICs and
         addresses show no creation time, so that they stay while their name is in use. After a scale set was deleted
         and created again, resources of a VM stay until the new set has reached its serial number. Both are known
         limits.
         """
-        if tags.parse_orphan_mark(leftover.tags) is None:
-            return False
         name = leftover.instance_id.rpartition("/")[2].lower()
         successor = next((r for r in self.world.region.world.vms if r.name.lower() == name), None)
         if successor is not None:

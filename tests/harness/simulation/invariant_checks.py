@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
 from controller.core.model import tags
+from controller.engine.reconcile.outcome import Verb
 from providers.errors import ProviderError
 from providers.simulated.model.lifecycle import Phase
 from tests.harness.simulation.ground_truth import GroundTruth
@@ -95,6 +96,8 @@ class InvariantChecker(GroundTruth):
             self.world.report("I21", f"{process.name} of {ref.name}: {one}")
         self.set_last_reported(process, ref, reported)
         view.pass_ended_at = self.world.now
+        deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)
+        self.reported_deletions |= {str(one.instance).lower(): process for one in deleted}
 
     def set_last_reported(
         self, process: Process, ref: ScaleSetRef, reported: ConditionHistory | None

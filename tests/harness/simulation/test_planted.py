@@ -46,6 +46,12 @@ FOUND_BY = {
     "ready-before-running": 0,
     "freeze-not-reported": 0,
     "task-leak": 4,
+    "unanswered-deletion-forgotten": 0,
+    "old-observation-used": 0,
+    "orphans-never-deleted": 0,
+    "old-pool-deleted-first": 0,
+    "lost-pool-needs-no-approval": 0,
+    "switched-off-fleet-deleted": 0,
     **dict.fromkeys(wrong_assumptions.BUGS, 0),
 }
 """The seed that found each bug last."""

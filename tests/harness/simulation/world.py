@@ -69,6 +69,8 @@ _HEARTBEAT_SECONDS = 30.0
 _SETTLE_SECONDS, _REPORT_SECONDS = 330.0, 870.0
 """Time after convergence before the daemons' ``Ready`` conditions are checked, and time that they may need to report
 it."""
+_SEARCH_SECONDS = 4500.0
+"""Time in which a daemon searches for orphaned resources and marks them."""
 _UNAVAILABLE_SECONDS = 3600 + HALF_OPEN_TIME.total_seconds()
 REPAIR_SECONDS = (LATE_REQUEST + CREATION_TIMEOUT).total_seconds()
 """Time after the end of the faults at which unhealthy VMs are repaired. Creations have reached their timeout by
@@ -125,6 +127,7 @@ class World:
         self.denied: dict[str, Denial] = {}
         self.lock_times: dict[str, float] = {}
         self.views: list[Callable[[Any], Any]] = []
+        self.next_delays: dict[str, float] = {}
         self.past_lists: dict[str, list[tuple[float, Any]]] = {}
         self.explicit_by_plan: dict[str, set[str]] = {}
         self.approvals: set[str] = set()
@@ -411,6 +414,10 @@ class World:
             lambda: not any(reporting.readiness_at_rest(self.checker)), _REPORT_SECONDS
         )
         self._report_all("I21", reporting.readiness_at_rest(self.checker))
+        await self._until(
+            lambda: not any(convergence.orphans_are_marked(self.checker)), _SEARCH_SECONDS
+        )
+        self._report_all("I22", convergence.orphans_are_marked(self.checker))
         await self.controllers.stop()
         repairs.repair_vms(self)
         await self.controllers.passes_until_quiet()

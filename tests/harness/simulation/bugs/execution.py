@@ -30,6 +30,8 @@ from tests.harness.simulation.bugs.scripts import (
     annotation_changes,
     clock_changes_during_deletion,
     locks_keep_changing,
+    order_changes_during_deletion,
+    paused_before_deletion,
     quiet_options,
 )
 from tests.harness.simulation.options import Coordination, Fault
@@ -147,11 +149,6 @@ _PAUSED = Search(
     {"coordination": Coordination.LEASED, "controllers": 2, "seconds": 2400.0, "max_replicas": 5},
     exclusive=True,
 )
-_PAUSED_WITHOUT_LEASE = Search(
-    {Fault.PAUSE: 8.0, Fault.EDIT: 40.0},
-    {"coordination": Coordination.SOLE, "controllers": 1, "seconds": 2400.0, "max_replicas": 16},
-    exclusive=True,
-)
 _DISK_FULL = Search(
     {Fault.DISK_FULL: 4.0, Fault.EDIT: 40.0}, {"seconds": 2400.0, "max_replicas": 16}
 )
@@ -188,11 +185,8 @@ BUGS: Mapping[str, Bug] = {
     "unanswered-deletion-forgotten": Bug(
         "an unanswered deletion is forgotten, and another VM is deleted instead",
         ((deletion, "note_unanswered_deletes", lambda memory, *_: memory),),
-        Search(
-            {Fault.LATE: 0.2, Fault.EDIT: 40.0},
-            {"max_replicas": 5, "seconds": 2400.0, "resync": 60.0},
-            exclusive=True,
-        ),
+        Search(options=quiet_options()),
+        order_changes_during_deletion,
     ),
     "empty-batch-sent": Bug(
         "a batch deletion is sent without names, which Azure may read as all VMs",
@@ -223,6 +217,11 @@ BUGS: Mapping[str, Bug] = {
         annotation_changes,
     ),
     "orphans-never-deleted": Bug(
+        "orphaned resources are never deleted",
+        ((orphan_deletion, "plan_cleanup", lambda *_: None),),
+        Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
+    ),
+    "orphans-only-marked": Bug(
         "orphaned resources are marked and never deleted",
         ((orphan_deletion, "_deletions_allowed", lambda *_: 0),),
         Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
@@ -245,7 +244,8 @@ BUGS: Mapping[str, Bug] = {
     "old-observation-used": Bug(
         "a deletion is sent however old its observation is",
         ((lease_fence.FreshObservationMiddleware, "on_change", _send_without_check),),
-        _PAUSED_WITHOUT_LEASE,
+        Search(options=quiet_options()),
+        paused_before_deletion,
     ),
     "unanswered-change-resent": Bug(
         "an unanswered change is sent again automatically, as SDKs do",

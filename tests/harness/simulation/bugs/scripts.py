@@ -12,7 +12,12 @@ from controller.spec.values import DeletionMode
 from providers.base import LockLevel
 from providers.simulated.model.lifecycle import Phase
 from providers.simulated.model.records import PlannedFailure
-from providers.simulated.model.scenario import CreationFault, CreationOutcome, ForeignInstance
+from providers.simulated.model.scenario import (
+    CreationFault,
+    CreationOutcome,
+    ForeignEdit,
+    ForeignInstance,
+)
 from providers.simulated.world import events
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.event_loop import pass_time
@@ -234,6 +239,34 @@ async def clock_changes_during_deletion(world: World) -> None:
     await pass_time(75)
     set_replicas(world, web=8)
     await pass_time(300)
+
+
+async def order_changes_during_deletion(world: World) -> None:
+    """Delay a deletion beyond its timeout, and meanwhile make another VM the first to be deleted."""
+    await _scale_to(world, web=6)
+    world.next_delays["delete"] = 200.0
+    set_replicas(world, web=5)
+    while world.next_delays:
+        await pass_time(1)
+    first = world.checker.members(world.refs[0])[0]
+    world.actors.edit_vm(first, ForeignEdit(0, first.name, {"evenkeel-deletion-cost": "-100"}))
+    await pass_time(400)
+
+
+async def paused_before_deletion(world: World) -> None:
+    """Pause the process whenever it has read the one VM that it is about to delete."""
+
+    def pause(found: Any) -> Any:
+        if len(getattr(found, "instances", ())) == 1:
+            for process in world.controllers.processes:
+                process.pause(40)
+        return found
+
+    await _scale_to(world, web=6)
+    world.views.append(pause)
+    set_replicas(world, web=5)
+    await pass_time(300)
+    world.views.remove(pause)
 
 
 async def two_per_zone(world: World) -> None:

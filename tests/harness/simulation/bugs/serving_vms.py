@@ -3,17 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
+from controller.core.members import failed_instances
 from controller.core.model import phase, snapshots
-from controller.core.safety import approvals
+from controller.core.safety import approvals, availability
+from providers.base import PowerState
 from tests.harness.simulation.bugs.bug import Bug, Search
 from tests.harness.simulation.bugs.planning import NO_GUARD
-from tests.harness.simulation.bugs.scripts import approved_twice, quiet_options
+from tests.harness.simulation.bugs.scripts import (
+    SETTLE_SECONDS,
+    approved_twice,
+    commit,
+    quiet_options,
+)
+from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
 from tests.harness.simulation.spec_traits import Traits
 
-_APPROVAL = approvals.approval
+if TYPE_CHECKING:
+    from tests.harness.simulation.world import World
+
+_APPROVAL, _RUNNING_PHASE = approvals.approval, phase._running_phase
+_TWO_POOLS = Search(options=quiet_options(max_replicas=1, traits=Traits(pools=2)))
 
 
 def _without_side_effects(*args: Any, adopted: int = 0, outside: int = 0, **more: Any) -> Any:
@@ -22,7 +35,82 @@ def _without_side_effects(*args: Any, adopted: int = 0, outside: int = 0, **more
     return _APPROVAL(*args, **more)
 
 
+def _removed_pools_approved(*args: Any, **more: Any) -> Any:
+    needed = _APPROVAL(*args, **more)
+    return replace(needed, given=True) if needed and needed.removes_pool else needed
+
+
+def _failed_without_power_state(instance: Any) -> Any:
+    is_unknown = instance.power_state is PowerState.UNKNOWN
+    return phase.Phase.FAILED_CREATE if is_unknown else _RUNNING_PHASE(instance)
+
+
+async def _set_pools(world: World, *numbers: int) -> None:
+    desired = world.desired["web"]
+    traits = replace(desired.traits, pools=len(numbers))
+    world.desired["web"] = replace(desired, replicas=sum(numbers), shares=numbers, traits=traits)
+    commit(world)
+    await pass_time(2 * SETTLE_SECONDS)
+
+
+async def pool_replaces_another(world: World) -> None:
+    """One edit moves all replicas to the other pool."""
+    await _set_pools(world, 6, 0)
+    await _set_pools(world, 0, 6)
+
+
+async def pool_is_lost(world: World) -> None:
+    """A merge loses a pool, and it is restored later."""
+    for numbers in ((3, 3), (3,), (3, 3)):
+        await _set_pools(world, *numbers)
+
+
+async def switched_off_for_the_night(world: World) -> None:
+    """A person deallocates all VMs of a Spot fleet, and starts them again."""
+    world.desired["web"] = replace(world.desired["web"], replicas=6, spot="Deallocate")
+    commit(
+        world,
+        lambda text: text.replace(b"baseRegular: 1", b"baseRegular: 0").replace(
+            b"AboveBase: 50", b"AboveBase: 0"
+        ),
+    )
+    await pass_time(2 * SETTLE_SECONDS)
+    before = {one.name for one in world.checker.active_members(world.refs[0])}
+    world.actors.rare.switch_off()
+    await pass_time(1800)
+    lost = before - {one.name for one in world.checker.active_members(world.refs[0])}
+    if lost:
+        world.report("I4", f"{sorted(lost)} were switched off by a person, and deleted")
+
+
 BUGS: Mapping[str, Bug] = {
+    "old-pool-deleted-first": Bug(
+        "the VMs of a pool are deleted before those of the pool that replaces it serve",
+        ((availability.Availability, "blocker", lambda *_: None), NO_GUARD),
+        _TWO_POOLS,
+        pool_replaces_another,
+    ),
+    "lost-pool-needs-no-approval": Bug(
+        "the VMs of a pool that is missing in the spec are deleted without an approval",
+        ((approvals, "approval", _removed_pools_approved), NO_GUARD),
+        _TWO_POOLS,
+        pool_is_lost,
+    ),
+    "no-power-state-is-failed-creation": Bug(
+        "a VM for which Azure shows no power state counts as a failed creation",
+        ((phase, "_running_phase", _failed_without_power_state), NO_GUARD),
+        Search(options=quiet_options(faults={Fault.POWER_HIDDEN: 12.0})),
+    ),
+    "switched-off-fleet-deleted": Bug(
+        "Spot VMs that a person has switched off are deleted as evicted, without a limit",
+        (
+            (failed_instances, "_is_switched_off", lambda *_: False),
+            (failed_instances, "_inferred_blocker", lambda *_: None),
+            NO_GUARD,
+        ),
+        Search(options=quiet_options(2400.0, max_replicas=1)),
+        switched_off_for_the_night,
+    ),
     "old-failure-is-failed-creation": Bug(
         "a VM that fails a start long after its creation counts as a failed creation",
         ((phase, "_failed_phase", lambda *_: phase.Phase.FAILED_CREATE), NO_GUARD),

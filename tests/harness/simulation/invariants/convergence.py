@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import manager
-from controller.core.model.tags import MANAGER
+from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
 from providers.simulated.model.lifecycle import Phase
 
@@ -96,10 +96,28 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
                 yield f"{one.instance} drifts, but no template was changed"
 
 
-def no_orphans(truth: GroundTruth) -> Iterator[str]:
-    """I22: no resources of our deleted VMs are left."""
+def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
+    """I22: a daemon marks what the VMs that it has deleted left behind, if it keeps running and still has their fleet.
+
+    Only that process knows what belonged to them.
+    """
     truth.world.region.world.run_due_events()
-    left = [one for one in truth.world.region.world.orphans.values() if truth.is_leak(one)]
+    for one in truth.world.region.world.orphans.values():
+        vm = one.instance_id.rpartition("/")[2].lower()
+        process = truth.reported_deletions.get(vm)
+        service = truth.world.controllers.services.get(process) if process else None
+        if service is None or parse_orphan_mark(one.tags) or not truth.is_leak(one):
+            continue
+        fleets = service.store.view().fleets
+        if any(state.has_lease and vm.startswith(f"{state.label}-") for state in fleets):
+            yield f"{one.id} is not marked, although the process that deleted its VM still runs"
+
+
+def no_orphans(truth: GroundTruth) -> Iterator[str]:
+    """I22: no marked resources of our deleted VMs are left."""
+    truth.world.region.world.run_due_events()
+    orphans = truth.world.region.world.orphans.values()
+    left = [one for one in orphans if parse_orphan_mark(one.tags) and truth.is_leak(one)]
     if left:
         yield f"{len(left)} orphaned resources after a day, such as {left[0].id}"
 
