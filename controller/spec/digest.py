@@ -6,9 +6,10 @@ import hashlib
 import json
 import re
 from functools import lru_cache
+from typing import TYPE_CHECKING, NamedTuple
 
-FINGERPRINT_VERSION = "v1"
-"""Changed when the same spec results in a different VM document, so that older VMs can be recognized."""
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 _IMAGE = re.compile(rb'"(?:publisher|offer|sku|product)":"[^"]*"')
 _SSH_KEY = re.compile(rb'("keyData":"[^\s"\\]+ +[^\s"\\]+)[^"\\]*"')
@@ -40,22 +41,43 @@ def sha256(value: object) -> str:
     return hashlib.sha256(canonical(value)).hexdigest()
 
 
-def fingerprints(document: object) -> tuple[str, str]:
-    """Return the short digests of a template document that identify it in the tag ``evenkeel-template``.
+def _text_of_v1(text: bytes) -> bytes:
+    """Azure ignores the letter case of ARM ids and of the names of images and publishers, and the comments of SSH keys."""
+    text = _ARM_ID.sub(lambda found: _fold_id(found[0]), text)
+    text = _IMAGE.sub(lambda found: found[0].lower(), text)
+    return _SSH_KEY.sub(rb'\1"', text)
 
-    Azure ignores the letter case of ARM ids and of the names of images and publishers, and the comments of SSH keys. So does
-    the first digest. The second one is exact.
+
+FINGERPRINT_VERSIONS: dict[str, Callable[[bytes], bytes]] = {"v1": _text_of_v1}
+"""For each version, oldest first, the text that it digests, computed from today's canonical template document.
+
+VMs keep the fingerprint that they were created with, so the result of an entry must never change. If the same spec is to
+give another document or digest, add a version, and make the earlier entries undo the difference.
+"""
+
+
+class Fingerprints(NamedTuple):
+    """Short digests that identify a template in the tag ``evenkeel-template``.
+
+    New VMs get ``current``. Version 0.1.0 stored ``exact``, and later versions one of ``earlier``.
     """
+
+    current: str
+    exact: str
+    earlier: tuple[str, ...]
+
+
+def fingerprints(document: object) -> Fingerprints:
+    """Return the fingerprints of a template document in all versions."""
     text = canonical(document)
-    folded = _ARM_ID.sub(lambda found: _fold_id(found[0]), text)
-    folded = _IMAGE.sub(lambda found: found[0].lower(), folded)
-    folded = _SSH_KEY.sub(rb'\1"', folded)
-    exact = _short(text)
-    return exact if folded == text else _short(folded), exact
+    *earlier, current = (
+        _short(version, text_of(text)) for version, text_of in FINGERPRINT_VERSIONS.items()
+    )
+    return Fingerprints(current, _short("v1", text), tuple(earlier))
 
 
-def _short(text: bytes) -> str:
-    return f"{FINGERPRINT_VERSION}:{hashlib.sha256(text).hexdigest()[:16]}"
+def _short(version: str, text: bytes) -> str:
+    return f"{version}:{hashlib.sha256(text).hexdigest()[:16]}"
 
 
 @lru_cache(maxsize=4096)

@@ -156,6 +156,7 @@ def _out_of_range(error: ErrorDetails, path: Path, root: Node) -> Problem:
         "greater_than_equal": f"{describe_value(node)} is less than the minimum of {context.get('ge')}",
         "less_than_equal": f"{describe_value(node)} is greater than the maximum of {context.get('le')}",
         "too_short": "the list is empty",
+        "too_long": f"the list has more than {context.get('max_length')} entries",
         "string_too_short": "the string is empty",
         "string_pattern_mismatch": "the value is not an `https://` URL",
     }
@@ -163,6 +164,7 @@ def _out_of_range(error: ErrorDetails, path: Path, root: Node) -> Problem:
         "greater_than_equal": f"write {context.get('ge')} or more",
         "less_than_equal": f"write {context.get('le')} or less",
         "too_short": "add at least one entry, or remove the field",
+        "too_long": "remove entries that are no longer needed",
         "string_too_short": "add a value, or remove the field",
     }
     message = sentences.get(kind, error["msg"].lower())

@@ -3,13 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import UTC
 from typing import TYPE_CHECKING
 
 from controller.spec import values
+from controller.spec.azure.local_disks import keeps_data_on_host
 from controller.spec.azure.vm import vm_properties
 from controller.spec.digest import fingerprints, sha256
 from controller.spec.model.fleet import APPROVE
 from controller.spec.model.names import parse_time
+from controller.spec.model.windows import (
+    DAYS,
+    END_OF_DAY,
+    is_date,
+    local_time,
+    time_of_day,
+    time_zone,
+)
 from controller.spec.rules.fleet import is_managed_image
 from controller.spec.rules.view import PoolView, pools_of
 from providers.base import ScaleSetRef
@@ -20,8 +30,10 @@ if TYPE_CHECKING:
 
     from controller.spec.model.control import Limits, Protection, Suspension
     from controller.spec.model.fleet import AzurePlace, FleetDocument
+    from controller.spec.model.maintenance import Drain, Operation, Rebalance, Repair
     from controller.spec.model.placement import Placement
     from controller.spec.model.update import Update
+    from controller.spec.model.windows import Window, Windows
     from controller.spec.yaml.nodes import Path
     from providers.base import Document, Json
 
@@ -42,12 +54,13 @@ def resolve(document: FleetDocument, origin: Origin, payloads: Mapping[Path, str
     """Build the fleet with all defaults filled in. ``payloads`` has base64 content by path."""
     spec = document.spec
     views = pools_of(document)
+    pools = tuple(_pool(document, view, payloads) for view in views)
     ref = scale_set_ref(spec.azure, document.metadata.name)
     return values.Fleet(
         name=document.metadata.name,
         ref=ref,
         placement=_placement(spec.placement),
-        pools=tuple(_pool(document, view, payloads) for view in views),
+        pools=pools,
         spec_digest=spec_digest(origin.raw, ref, payloads),
         labels=document.metadata.labels,
         tags=spec.tags,
@@ -74,7 +87,10 @@ def resolve(document: FleetDocument, origin: Origin, payloads: Mapping[Path, str
         suspensions=() if isinstance(spec.suspend, bool) else _suspensions(spec.suspend),
         absent=spec.state == "Absent",
         manage_locks=spec.protection.manage_locks,
-        repair=None if spec.repair is None else values.Repair(spec.repair.grace_minutes),
+        repair=None if spec.repair is None else _repair(spec.repair, pools),
+        drain=None if spec.drain is None else _drain(spec.drain),
+        rebalance=None if spec.rebalance is None else _rebalance(spec.rebalance),
+        operations=tuple(map(_operation, spec.operations)),
         update=values.Update() if spec.update is None else _update(spec.update),
     )
 
@@ -160,11 +176,12 @@ def _template(view: PoolView, payloads: Mapping[Path, str]) -> values.Template:
         user_data=payloads.get(view.at("template", "userData")),
         custom_data=payloads.get(view.at("template", "customData")),
     )
-    folded, exact = fingerprints(document)
+    current, exact, earlier = fingerprints(document)
     return values.Template(
         document=document,
-        fingerprint=folded,
+        fingerprint=current,
         exact_fingerprint=exact,
+        earlier_fingerprints=earlier,
         os=view.template.os,
         identity_ids=view.template.identity.user_assigned,
     )
@@ -189,10 +206,55 @@ def _update(update: Update) -> values.Update:
         max_surge=_share(update.max_surge),
         max_unavailable=None if missing is None else _share(missing),
         steps=tuple(
-            values.UpdateStep(_share(step.members), step.bake_minutes) for step in update.steps
+            values.UpdateStep(_share(step.members), step.bake_minutes, step.gate or "")
+            for step in update.steps
         ),
         rolling=update.type == "RollingUpdate",
+        is_given=True,
+        windows=None if update.windows is None else _windows(update.windows),
+        progress_deadline_minutes=update.progress_deadline_minutes,
+        on_failure=values.OnFailure(update.on_failure),
+        expire_after_days=update.expire_after_days,
+        per_hour=update.per_hour,
+        replace=values.ReplacePolicy(update.replace),
     )
+
+
+def _windows(windows: Windows) -> values.Windows:
+    return values.Windows(
+        allow=tuple(map(_window, windows.allow or ())), deny=tuple(map(_window, windows.deny))
+    )
+
+
+def _window(window: Window) -> values.WeeklyWindow | values.Period:
+    zone = time_zone(window.time_zone)
+    start, end = window.start or "00:00", window.until or END_OF_DAY
+    if is_date(start):
+        return values.Period(
+            local_time(start, is_end=False).replace(tzinfo=zone).astimezone(UTC),
+            local_time(end, is_end=True).replace(tzinfo=zone).astimezone(UTC),
+        )
+    days = frozenset(map(DAYS.index, window.days or DAYS))
+    return values.WeeklyWindow(days, time_of_day(start), time_of_day(end), zone)
+
+
+def _repair(repair: Repair, pools: Sequence[values.Pool]) -> values.Repair:
+    redeploy_erases = any(map(keeps_data_on_host, pools))
+    default = ("Restart", "Replace") if redeploy_erases else ("Restart", "Redeploy", "Replace")
+    return values.Repair(repair.grace_minutes, tuple(map(values.Action, repair.actions or default)))
+
+
+def _drain(drain: Drain) -> values.Drain:
+    return values.Drain(drain.timeout_minutes, drain.hooks, waits=drain.on_failure == "Wait")
+
+
+def _rebalance(rebalance: Rebalance) -> values.Rebalance:
+    return values.Rebalance(rebalance.cooldown_minutes, rebalance.return_to_spot)
+
+
+def _operation(operation: Operation) -> values.FleetOperation:
+    members = operation.members if isinstance(operation.members, tuple) else None
+    return values.FleetOperation(operation.id, values.Action(operation.do), members)
 
 
 def _share(share: int | str) -> values.Share:

@@ -35,7 +35,7 @@ _UNITS = {"percent": {"%": 1}, "gib": {"gib": 1, "gi": 1, "tib": 1024, "ti": 102
 _AMOUNT = r"(\d{1,9}(?:\.\d{1,2})?) ?"
 """With three digits, a point could separate thousands."""
 _WITH_UNIT = re.compile(rf"{_AMOUNT} *([a-z%]+)", re.ASCII)
-_TIMES = {"minutes": 60, "seconds": 1}
+_TIMES = {"days": 86_400, "minutes": 60, "seconds": 1}
 _TIME_UNITS = {
     "d(?:ays?)?": 86_400,
     "h(?:ours?)?": 3600,

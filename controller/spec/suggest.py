@@ -10,10 +10,12 @@ from controller.spec.model.lookup import SYNONYMS, field_locations, fields_at
 from controller.spec.spelling import YAML_1_1_BOOLEANS, unit_of
 from controller.spec.yaml.nodes import Node, Path, ScalarNode, SequenceNode, format_path, is_null
 
-_ON_IF_PRESENT = frozenset({("spec", "update"), ("spec", "repair")})
+_ON_IF_PRESENT = frozenset(("spec", name) for name in ("update", "drain", "repair", "rebalance"))
+_HOOK_FIELDS = frozenset({"command", "exec", "script", "url", "webhook"})
 _IN_UNIT = {
     "minutes": "convert it to a whole number of minutes",
     "seconds": "convert it to a whole number of seconds",
+    "days": "convert it to a whole number of days",
     "gib": "convert it to a whole number of GiB",
     "percent": "write a whole percentage, such as `30` for 30%",
 }
@@ -53,6 +55,8 @@ def suggest_field(name: str, parent: Path, known: tuple[str, ...]) -> str:
     """Suggest the intended field, or where the field belongs."""
     if name == "enabled" and parent in _ON_IF_PRESENT:
         return _how_to_switch(parent)
+    if name in _HOOK_FIELDS and (field := next((f for f in ("hooks", "gate") if f in known), "")):
+        return f"hooks are defined in the operator's configuration file; name one in `{field}`"
     closest = closest_field(name, known)
     if closest:
         return f"did you mean `{closest}`?"

@@ -834,7 +834,7 @@ INVALID_SPECS = (
         "  repair: {}\n  template:\n    os: Linux\n    dataDisks: [{lun: 0, sizeGiB: 64, storageAccountType: Premium_LRS}]",
         "EK0704",
         (24, 18),
-        "would delete this data disk together with its VM",
+        "`repair` would delete the data disk with LUN 0 (64 GiB) together with its VM",
     ),
     InvalidSpec(
         "update that replaces no VM",

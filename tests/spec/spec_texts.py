@@ -39,6 +39,7 @@ spec:
       subnet: {SUBNET}
       outbound: natGateway
 """
+WITH_HEALTH = f"{WEB}    health: {{protocol: tcp, port: 80}}\n"
 
 
 def edited(*edits: tuple[str, str], text: str = WEB) -> str:

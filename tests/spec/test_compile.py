@@ -306,7 +306,7 @@ WARNINGS = [
     (("  placement:\n", "  placement:\n    weights: {1: 3, 2: 3, 3: 3}\n"), "EK0211", (13, 5)),
     (
         ("  replicas: 6", "  replicas: 6\n  suspend: " + SUSPENSION.format("rebalance")),
-        "EK0210",
+        "EK0211",
         (12, 23),
     ),
     (

@@ -9,7 +9,7 @@ import pytest
 from controller.sources.rules import too_large
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
-from tests.spec.spec_texts import WEB, compiled, edited
+from tests.spec.spec_texts import WEB, WITH_HEALTH, compiled, edited
 
 WITH_FILE = [SourceFile("web.yaml", f"{WEB}    customData: {{file: boot}}\n".encode())]
 
@@ -58,14 +58,14 @@ def test_clear_values_need_no_hint(documented: str, typed: str) -> None:
 )
 def test_cause_is_named(line: str, words: str) -> None:
     """One diagnostic says what is wrong with the line, or what to write instead."""
-    (found,) = compiled(f"{WEB}  {line}\n").diagnostics
+    (found,) = compiled(f"{WITH_HEALTH}  {line}\n").diagnostics
     assert words in f"{found.message} {found.help}"
 
 
 def test_effective_update_has_no_warning() -> None:
     """Growing steps, and a percentage that amounts to one VM, are accepted silently."""
     steps = "[{members: 2}, {members: 1%}, {members: 50%}]"
-    spec = f"{WEB}  update: {{maxSurge: 0, maxUnavailable: 17%, steps: {steps}}}\n"
+    spec = f"{WITH_HEALTH}  update: {{maxSurge: 0, maxUnavailable: 17%, steps: {steps}}}\n"
     assert compiled(spec.replace("replicas: 6", "replicas: 600")).diagnostics == ()
 
 

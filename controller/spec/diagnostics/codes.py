@@ -104,6 +104,10 @@ class Code(StrEnum):
     QUORUM_VOTERS = "EK0702"
     CONTRADICTORY_NAMES = "EK0703"
     UPDATE = "EK0704"
+    WINDOW = "EK0705"
+    HOOK = "EK0706"
+    NO_HEALTH = "EK0707"
+    REPAIR_ORDER = "EK0708"
 
     SINGLE_PLACEMENT_GROUP = "EK0901"
     SPECIALTY_SIZE = "EK0902"
@@ -203,7 +207,11 @@ MEANINGS: dict[Code, str] = {
     Code.QUORUM: "Losing one zone would leave a voting group without a majority.",
     Code.QUORUM_VOTERS: "The number of voters does not fit the fleet.",
     Code.CONTRADICTORY_NAMES: "A VM is listed in two places that exclude each other.",
-    Code.UPDATE: "`update` would delete data disks, or could never replace a VM.",
+    Code.UPDATE: "A replacement would delete data disks, or `update` does not allow a replacement that the spec asks for.",
+    Code.WINDOW: "A maintenance window has an invalid day, time, date or time zone, or is incomplete.",
+    Code.HOOK: "A spec can only name a hook. Its command or URL belongs in the operator's configuration file.",
+    Code.NO_HEALTH: "`update` cannot tell whether new VMs work, because the template has no `health` (a warning).",
+    Code.REPAIR_ORDER: "`repair.actions` is not in the order Restart, Redeploy, Replace.",
     Code.SINGLE_PLACEMENT_GROUP: "`singlePlacementGroup` is always false with Flexible orchestration.",
     Code.SPECIALTY_SIZE: "VM sizes of the families G, H, L, M and N are not allowed by default.",
     Code.ULTRA_DISK: "Ultra disks, `diskIOPSReadWrite` and `diskMBpsReadWrite` are not allowed by default.",

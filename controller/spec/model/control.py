@@ -57,8 +57,8 @@ class Override(SpecModel):
 class Suspension(SpecModel):
     """Suspends one process until a given time."""
 
-    process: Literal["create", "delete", "drift", "repair", "rebalance", "sweep"]
-    """Process to suspend. `drift` stops rollouts. `rebalance` is not implemented yet."""
+    process: Literal["create", "delete", "drift", "repair", "rebalance", "maintenance", "sweep"]
+    """Process to suspend. `drift` stops rollouts and expiry. `maintenance` stops platform maintenance and `operations`."""
     owner: NonEmpty
     """Person or team responsible."""
     reason: NonEmpty

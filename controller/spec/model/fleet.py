@@ -7,6 +7,7 @@ from pydantic import ConfigDict, Field
 from controller.spec.model.base import ListOf, NonEmpty, NonEmptyListOf, SpecModel
 from controller.spec.model.capacity import Pool, SizeAllocation, SizeEntry, Spot
 from controller.spec.model.control import Limits, Protection, Quorum, ScaleIn, Suspend
+from controller.spec.model.maintenance import Drain, Operation, Rebalance, Repair
 from controller.spec.model.names import (
     Count,
     FleetName,
@@ -18,7 +19,7 @@ from controller.spec.model.names import (
 )
 from controller.spec.model.placement import Placement
 from controller.spec.model.template import Template
-from controller.spec.model.update import Repair, Update
+from controller.spec.model.update import Update
 
 API_VERSION = "evenkeel/v1alpha1"
 KIND = "Fleet"
@@ -85,6 +86,12 @@ class Spec(SpecModel):
     """How running VMs are replaced when their template or sizes are edited. Absent: they are not."""
     repair: Repair | None = None
     """What is done with unhealthy VMs. Absent: they are only reported."""
+    drain: Drain | None = None
+    """How a VM is taken out of service before it is deleted or restarted. Absent: VMs are not drained."""
+    rebalance: Rebalance | None = None
+    """Replace VMs to restore the spread and the Spot mix. Absent: only scaling restores them."""
+    operations: Annotated[ListOf[Operation], Field(max_length=10)] = ()
+    """Actions that are taken once on each VM, such as a restart. At most 10."""
     protection: Protection = Protection()
     """Instances that must not be deleted."""
     adopt: ListOf[InstanceName] = ()
@@ -104,9 +111,14 @@ class Spec(SpecModel):
     suspend: Suspend = False
     """`true`: observe and report, but change nothing. A list: suspend only these processes, each until its time."""
     tags: dict[str, str] = Field(default_factory=dict)
-    """Tags of each VM."""
+    """Tags of each VM. At most 40, or 30 with `update`, `drain`, `repair`, `rebalance` or `operations`."""
     required_tags: ListOf[NonEmpty] = ()
     """Names of tags that `tags` must contain."""
+
+    @property
+    def has_lifecycle(self) -> bool:
+        """Whether the spec has a block that acts on running VMs."""
+        return any((self.update, self.drain, self.repair, self.rebalance, self.operations))
 
 
 class FleetDocument(SpecModel):

@@ -4,10 +4,10 @@ import re
 from datetime import datetime, timedelta
 from typing import Annotated
 
-from pydantic import AfterValidator, Field, WithJsonSchema
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import field_error, pattern_check
+from controller.spec.model.base import ListOf, field_error, pattern_check
 from controller.spec.model.ssh_keys import check_ssh_key
 
 _FLEET = pattern_check(
@@ -80,6 +80,40 @@ _CHILD = pattern_check(
     "with a letter or digit",
 )
 ChildName = Annotated[str, *_CHILD]
+
+_OPERATION = pattern_check(
+    r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}",
+    Code.RESOURCE_NAME,
+    "a valid id: it must have 1 to 63 letters, digits, `_`, `.` and `-`, and start with a letter or digit",
+)
+OperationId = Annotated[str, *_OPERATION]
+
+_HOOK = re.compile(r"[A-Za-z0-9_-]{1,63}")
+HOOKS_ARE_CONFIGURED = "hooks are defined in the operator's configuration file, under `hooks`; write only the name of one here"
+
+
+def _check_hook(value: object) -> object:
+    """Reject all but names: whoever can edit a spec must not be able to run commands on the controller's host."""
+    is_text = isinstance(value, str)
+    if isinstance(value, dict | list) or (is_text and re.search(r"[/\\:.$\s]", str(value))):
+        message = "a spec cannot contain the command, path or URL of a hook"
+        raise field_error(Code.HOOK, message, HOOKS_ARE_CONFIGURED)
+    if is_text and not _HOOK.fullmatch(str(value)):
+        message = "the name of a hook must have 1 to 63 letters, digits, `-` and `_`"
+        raise field_error(Code.HOOK, message, HOOKS_ARE_CONFIGURED)
+    return value
+
+
+def _check_hooks(value: object) -> object:
+    return value if isinstance(value, list | tuple) else _check_hook(value)
+
+
+HookName = Annotated[
+    str,
+    BeforeValidator(_check_hook),
+    WithJsonSchema({"type": "string", "pattern": f"^(?:{_HOOK.pattern})$"}),
+]
+HookNames = Annotated[ListOf[HookName], BeforeValidator(_check_hooks)]
 
 _TIME = re.compile(
     r"(\d{4}-\d{2}-\d{2})[Tt ](\d{2}:\d{2})(:\d{2}(?:\.\d{1,6})?)?\s?([Zz]|UTC|[+-]\d{2}:?\d{2})",

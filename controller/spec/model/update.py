@@ -5,8 +5,9 @@ from typing import Annotated, Literal
 from pydantic import Discriminator, Field, Tag
 
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, NonEmptyListOf, SpecModel, pattern_check
-from controller.spec.model.names import Count
+from controller.spec.model.base import ListOf, SpecModel, pattern_check
+from controller.spec.model.names import Count, HookName, Positive
+from controller.spec.model.windows import Windows
 
 _PERCENT = pattern_check(
     r"(?:\d|[1-9]\d|100)%",
@@ -33,15 +34,10 @@ class Step(SpecModel):
     """VMs with the new template at the end of this step: a number for each pool, or a percentage, rounded up."""
     bake_minutes: Annotated[int, Field(ge=0, le=10_080)] = 5
     """How long these VMs must serve before the next step starts."""
-
-
-class Repair(SpecModel):
-    """Replaces VMs whose application does not answer. Absent: they are only reported."""
-
-    actions: NonEmptyListOf[Literal["Replace"]] = ("Replace",)
-    """What is done with an unhealthy VM. `Replace`: create another one and delete it."""
-    grace_minutes: Annotated[int, Field(ge=1, le=1440)] = 10
-    """How long a VM must have been unhealthy."""
+    gate: HookName | None = Field(
+        default=None, exclude=True
+    )  # keeps null out of the schema's default steps
+    """Name of a hook that must also agree before the next step starts. Hooks are defined in the operator's configuration file."""
 
 
 class Update(SpecModel):
@@ -50,10 +46,22 @@ class Update(SpecModel):
     type: Literal["RollingUpdate", "OnDelete"] = "RollingUpdate"
     """`RollingUpdate`: replace VMs a few at a time. `OnDelete`: only new VMs get the new template."""
     max_surge: Share = "10%"
-    """How many VMs each pool may have in addition while others are replaced. A percentage is rounded up."""
+    """How many additional VMs may exist while others are replaced. A number applies to the whole fleet; a percentage applies to each pool and is rounded up."""
     max_unavailable: Share | None = None
-    """How many VMs of each pool may be missing meanwhile; a percentage is rounded down. Absent: none, unless a quota, subnet or cap has no room for additional VMs."""
+    """How many VMs may be missing meanwhile. A number applies to the whole fleet; a percentage applies to each pool and is rounded down. Absent: none, unless a quota, subnet or cap has no room for additional VMs."""
     steps: ListOf[Step] = (Step(members=1),)
     """Parts in which the VMs are replaced. The other VMs follow after the last step."""
+    windows: Windows | None = None
+    """When VMs that serve may be replaced or restarted. Repairs, rollbacks and commands for single VMs do not wait for it. Absent: always."""
+    progress_deadline_minutes: Annotated[int, Field(ge=1, le=1440)] = 20
+    """How long a new VM may take to become available. After that, it has failed."""
+    on_failure: Literal["Rollback", "Pause"] = "Rollback"
+    """What a rollout does if its new VMs fail. `Rollback`: return to the last template that worked. `Pause`: wait for a person."""
+    expire_after_days: Annotated[int, Field(ge=1, le=3650)] | None = None
+    """Replace VMs at this age, or up to a fifth earlier, so that they do not all expire at once. Absent: VMs do not expire."""
+    per_hour: Positive | None = None
+    """Maximum number of replacements in an hour. Repairs and commands for single VMs do not count. Absent: no limit."""
+    replace: Literal["WhereNeeded", "Always", "Never"] = "WhereNeeded"
+    """`WhereNeeded`: a rollout changes extensions and user data in place, and replaces VMs for other edits. `Always`: it replaces them for these too, for extensions that must only run on a new VM. `Never`: it only makes changes that are possible in place."""
     data_disks: Literal["Keep", "Discard"] = "Keep"
     """`Discard`: data disks with `deleteOption: Delete` may be deleted together with replaced VMs. `Keep`: such a spec is rejected."""

@@ -9,10 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.spec.rules import (
+    data_loss,
     disks,
     features,
     fleet,
     guest,
+    maintenance,
     network,
     overlay,
     placement,
@@ -20,6 +22,7 @@ from controller.spec.rules import (
     sizes,
     spot,
     update,
+    windows,
     without_effect,
 )
 
@@ -41,6 +44,9 @@ _MODULES = (
     guest,
     overlay,
     update,
+    windows,
+    maintenance,
+    data_loss,
     without_effect,
 )
 

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 _EVENKEEL_PREFIX = "evenkeel-"
 _OWN_TAGS = 10
 """Number of tags that are reserved for the controller."""
+_OWN_TAGS_WITH_LIFECYCLE = 20
 _FOREIGN = (
     ("aks-managed-", "", "Azure Kubernetes Service"),
     ("resourcetype", "service fabric", "Service Fabric"),
@@ -137,13 +138,7 @@ def _tags(spec: Spec) -> Iterator[Finding]:
                 f"add `{name}:` to `spec.tags`",
                 also=(path,),
             )
-    if len(spec.tags) > MAX_TAGS - _OWN_TAGS:
-        yield Finding(
-            Code.TAG_REFUSED,
-            path,
-            f"{len(spec.tags)} tags exceed the limit of {MAX_TAGS - _OWN_TAGS}",
-            "remove some; Azure allows 50 tags on a resource, and Evenkeel needs ten of them",
-        )
+    yield from _too_many_tags(spec)
     for index, duplicate in duplicates(spec.tags):
         yield Finding(
             Code.TAG_REFUSED,
@@ -154,6 +149,22 @@ def _tags(spec: Spec) -> Iterator[Finding]:
         )
     for name, value in spec.tags.items():
         yield from _tag(name, value)
+
+
+def _too_many_tags(spec: Spec) -> Iterator[Finding]:
+    own = _OWN_TAGS_WITH_LIFECYCLE if spec.has_lifecycle else _OWN_TAGS
+    if len(spec.tags) > MAX_TAGS - own:
+        needed = (
+            f"{own} of them with `update`, `drain`, `repair`, `rebalance` or `operations`"
+            if spec.has_lifecycle
+            else "ten of them"
+        )
+        yield Finding(
+            Code.TAG_REFUSED,
+            (*SPEC, "tags"),
+            f"{len(spec.tags)} tags exceed the limit of {MAX_TAGS - own}",
+            f"remove some; Azure allows 50 tags on a resource, and Evenkeel needs {needed}",
+        )
 
 
 def _tag(name: str, value: str) -> Iterator[Finding]:

@@ -1,4 +1,4 @@
-"""Rules for rolling updates and repair: they must be able to proceed, and must not delete data by surprise."""
+"""Rules for ``update``: a rollout must be able to proceed, and to notice that its VMs fail."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.spec.diagnostics.codes import Code
 from controller.spec.diagnostics.diagnostic import Severity
-from controller.spec.rules.view import SPEC, Finding, pools_of, templates_of
+from controller.spec.rules.view import SPEC, Finding, pools_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -16,61 +16,62 @@ if TYPE_CHECKING:
     from controller.spec.model.update import Update
     from controller.spec.yaml.nodes import Path
 
-_NONE = frozenset({0, "0%"})
+_UPDATE: Path = (*SPEC, "update")
 
 
 def findings(document: FleetDocument) -> Iterator[Finding]:
-    """Yield the findings for ``update`` and ``repair``."""
-    update, repair = document.spec.update, document.spec.repair
-    is_rolling = update is not None and update.type == "RollingUpdate"
-    if (
-        update
-        and is_rolling
-        and update.max_surge in _NONE
-        and (update.max_unavailable or 0) in _NONE
-    ):
+    """Yield the findings for ``update``."""
+    update = document.spec.update
+    if update is None:
+        return
+    is_rolling = update.type == "RollingUpdate"
+    if is_rolling and is_zero(update.max_surge) and is_zero(update.max_unavailable or 0):
         yield Finding(
             Code.UPDATE,
-            (*SPEC, "update", "maxSurge"),
+            (*_UPDATE, "maxSurge"),
             "no VM can be replaced: neither an additional nor a missing VM is allowed",
             "increase `maxSurge` or `maxUnavailable`",
+            also=((*_UPDATE, "maxUnavailable"), (*_UPDATE, "type")),
         )
-    elif update:
-        yield from _ignored_surge(document, update)
-        yield from _ignored_steps(update)
-    for path, template in templates_of(document) if repair else ():
-        if template.health is None:
+        return
+    if update.expire_after_days and update.replace == "Never":
+        yield Finding(
+            Code.UPDATE,
+            (*_UPDATE, "expireAfterDays"),
+            "`expireAfterDays` replaces VMs, which `replace: Never` forbids",
+            "remove one of them",
+        )
+    elif is_rolling or update.expire_after_days:
+        yield from _missing_health(document)
+    yield from _ignored_surge(document, update)
+    yield from _ignored_steps(update) if is_rolling else _ignored_without_rollouts(update)
+
+
+def is_zero(share: int | str) -> bool:
+    """Whether a number or percentage of VMs is 0."""
+    return _number(share) == 0
+
+
+def _missing_health(document: FleetDocument) -> Iterator[Finding]:
+    for pool in pools_of(document):
+        if pool.template is not None and pool.template.health is None:
+            where = f" of pool `{pool.name}`" if pool.name else ""
             yield Finding(
-                Code.NO_EFFECT,
-                (*SPEC, "repair"),
-                "`repair` has no effect on VMs without `template.health`, because nothing reports that they are unhealthy",
-                "add `health` to the template",
+                Code.NO_HEALTH,
+                _UPDATE,
+                f"without `template.health`, a new VM{where} counts as available as soon as it runs, even if its application fails",
+                "add `health` to the template, such as `health: {protocol: http, port: 8080, path: /healthz}`",
                 severity=Severity.WARNING,
-                also=((*path, "health"),),
+                also=(pool.at("template", "health"),),
                 at_key=True,
             )
-    if not (is_rolling or repair) or (update and update.data_disks == "Discard"):
-        return
-    cause = "an update" if is_rolling else "the replacement of an unhealthy VM"
-    # Without the type, a new `update` would also turn on rollouts, which delete the disks of healthy VMs.
-    allowing = "dataDisks: Discard" if is_rolling else "type: OnDelete, dataDisks: Discard"
-    for path, template in templates_of(document):
-        for index, disk in enumerate(template.data_disks):
-            if disk.delete_option == "Delete":
-                yield Finding(
-                    Code.UPDATE,
-                    (*path, "dataDisks", index),
-                    f"{cause} would delete this data disk together with its VM",
-                    f"write `deleteOption: Detach`, or allow it with `update: {{{allowing}}}`",
-                    also=((*SPEC, "update"), (*SPEC, "repair")),
-                )
 
 
 def _ignored_surge(document: FleetDocument, update: Update) -> Iterator[Finding]:
     missing = update.max_unavailable or 0
     smallest = min((pool.replicas for pool in pools_of(document) if pool.replicas), default=100)
     count = missing if isinstance(missing, int) else smallest * _number(missing) // 100
-    if update.max_surge in _NONE and not count:
+    if is_zero(update.max_surge) and not count and not document.spec.rebalance:
         yield _no_effect(
             ("maxSurge",),
             "`maxUnavailable` allows less than one missing VM, so one additional VM is created for a replacement",
@@ -78,14 +79,18 @@ def _ignored_surge(document: FleetDocument, update: Update) -> Iterator[Finding]
         )
 
 
+def _ignored_without_rollouts(update: Update) -> Iterator[Finding]:
+    given = {
+        "steps": update.steps and "steps" in update.model_fields_set,
+        "onFailure": "on_failure" in update.model_fields_set,
+    }
+    for name in filter(given.get, given):
+        yield _no_effect((name,), f"`{name}` has no effect with `type: OnDelete`", "remove it")
+
+
 def _ignored_steps(update: Update) -> Iterator[Finding]:
-    if update.type == "OnDelete":
-        if update.steps and "steps" in update.model_fields_set:
-            message = "`steps` has no effect with `type: OnDelete`"
-            yield _no_effect(("steps",), message, "remove it")
-        return
     totals = [step.members for step in update.steps]
-    if totals and totals[0] in _NONE:
+    if totals and is_zero(totals[0]):
         message = "the first step replaces one VM even if `members` is 0"
         remedy = "write 1; to delay a rollout, use `evenkeel rollout pause`"
         yield _no_effect(("steps", 0, "members"), message, remedy)
@@ -103,7 +108,11 @@ def _number(share: int | str) -> int:
 
 
 def _no_effect(path: Path, message: str, remedy: str) -> Finding:
-    block = (*SPEC, "update")
     return Finding(
-        Code.NO_EFFECT, (*block, *path), message, remedy, severity=Severity.WARNING, also=(block,)
+        Code.NO_EFFECT,
+        (*_UPDATE, *path),
+        message,
+        remedy,
+        severity=Severity.WARNING,
+        also=(_UPDATE,),
     )

@@ -17,9 +17,6 @@ if TYPE_CHECKING:
     from controller.spec.rules.view import PoolView
     from controller.spec.yaml.nodes import Path
 
-_PROCESSES = frozenset({"rebalance"})
-"""Processes that are not implemented yet, so that suspending them has no effect."""
-
 
 def findings(document: FleetDocument) -> Iterator[Finding]:
     """Yield a warning for each field without effect."""
@@ -90,20 +87,18 @@ def _not_yet(document: FleetDocument) -> Iterator[Finding]:
             "create the locks yourself; Evenkeel does not delete the listed instances in any case",
             Code.NO_EFFECT_YET,
         )
-    for index, entry in enumerate(() if isinstance(spec.suspend, bool) else spec.suspend):
-        if entry.process in _PROCESSES:
-            yield _no_effect(
-                (*SPEC, "suspend", index, "process"),
-                f"suspending `{entry.process}` has no effect yet",
-                "remove the entry, or keep it for a later version that implements this process",
-                Code.NO_EFFECT_YET,
-            )
 
 
 def _suspended_replacements(spec: Spec) -> Iterator[Finding]:
-    """Without rollouts or repair, there is nothing to suspend."""
-    is_rolling = spec.update is not None and spec.update.type == "RollingUpdate"
-    fields = {"drift": "" if is_rolling else "update", "repair": "" if spec.repair else "repair"}
+    """Without the block that turns a process on, there is nothing to suspend."""
+    update = spec.update
+    replaces = update and (update.type == "RollingUpdate" or update.expire_after_days)
+    fields = {
+        "drift": "" if replaces else "update",
+        "repair": "" if spec.repair else "repair",
+        "rebalance": "" if spec.rebalance else "rebalance",
+        "maintenance": "" if spec.has_lifecycle else "update",
+    }
     for index, entry in enumerate(() if isinstance(spec.suspend, bool) else spec.suspend):
         missing = fields.get(entry.process)
         if missing:
@@ -111,8 +106,11 @@ def _suspended_replacements(spec: Spec) -> Iterator[Finding]:
                 (*SPEC, "suspend", index, "process"),
                 f"suspending `{entry.process}` has no effect without `spec.{missing}`",
                 f"remove the entry, or add `{missing}: {{}}`",
+                also=((*SPEC, missing), (*SPEC, "operations")),
             )
 
 
-def _no_effect(path: Path, message: str, remedy: str, code: Code = Code.NO_EFFECT) -> Finding:
-    return Finding(code, path, message, remedy, severity=Severity.WARNING)
+def _no_effect(
+    path: Path, message: str, remedy: str, code: Code = Code.NO_EFFECT, also: tuple[Path, ...] = ()
+) -> Finding:
+    return Finding(code, path, message, remedy, severity=Severity.WARNING, also=also)

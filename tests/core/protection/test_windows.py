@@ -139,6 +139,6 @@ def compare_with_oracle(name: str, change: datetime, seeds: Iterable[int]) -> No
 
 
 @pytest.mark.parametrize(("name", "change"), CLOCK_CHANGES)
-def test_l21_agrees_with_reading_the_clock_every_minute(name: str, change: str) -> None:
+def test_l21_agrees_with_brute_force(name: str, change: str) -> None:
     """Around a clock change, random windows give the slot that a look at the clock in every minute finds."""
     compare_with_oracle(name, utc(change), one_in(25, range(500)))
