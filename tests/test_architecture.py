@@ -116,6 +116,7 @@ OUTSIDE = {
     "rich": ("controller.cli.output.live_view", "controller.cli.terminal.columns"),
     "structlog": ("controller.engine.daemon.pass_log",),
     "tenacity": ("controller.engine.reconcile.observe",),
+    "tzdata": (),
     "watchfiles": ("controller.sources",),
     "yaml": ("controller.spec", "controller.formats", "providers.simulated"),
 }
