@@ -38,6 +38,14 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
     if spec.rebalance:
         yield from _rebalance(document, spec.rebalance)
     yield from _duplicates(spec)
+    for index, operation in enumerate(spec.operations):
+        if operation.members == ("all",):
+            yield Finding(
+                Code.WRONG_TYPE,
+                (*SPEC, "operations", index, "members"),
+                "in a list, `all` would be the name of a VM",
+                "write `members: all`, without brackets",
+            )
 
 
 def _drain(document: FleetDocument, drain: Drain) -> Iterator[Finding]:
