@@ -24,6 +24,9 @@ from urllib.parse import urlsplit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+TEMPLATES = "templates/"
+"""The folder of the documents that are stored beside the leases. It sorts after the names of all leases."""
+
 
 @dataclass(frozen=True, slots=True)
 class Holder:
@@ -124,6 +127,30 @@ class LeaseStore(Protocol):
 
     async def forget(self, name: str) -> None:
         """Remove a lease that is not held. Does nothing if it is held or does not exist."""
+        ...
+
+    async def close(self) -> None:
+        """Close open connections."""
+        ...
+
+
+class DocumentStore(Protocol):
+    """A store of JSON documents by name, such as ``templates/web.json``. Methods raise the errors of ``providers.errors``."""
+
+    def place_of(self, name: str) -> str:
+        """Return the path or URL of a document, for messages."""
+        ...
+
+    async def read_document(self, name: str) -> bytes | None:
+        """Return the content; None if there is no such document."""
+        ...
+
+    async def write_document(self, name: str, content: bytes) -> None:
+        """Create or replace a document, as a whole or not at all."""
+        ...
+
+    async def delete_document(self, name: str) -> None:
+        """Delete a document. Does nothing if it does not exist."""
         ...
 
     async def close(self) -> None:

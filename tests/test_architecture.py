@@ -103,7 +103,12 @@ COMPOSE = {
 """Modules that create providers, and what they may import beyond their layer."""
 
 OUTSIDE = {
-    "aiohttp": ("providers.emulator", "providers.azure", "controller.web"),
+    "aiohttp": (
+        "providers.emulator",
+        "providers.azure",
+        "controller.web",
+        "controller.engine.services.hook_request",
+    ),
     "azure": ("providers.azure",),
     "click": ("controller.cli",),
     "cryptography": ("providers.emulator",),

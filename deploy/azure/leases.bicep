@@ -1,4 +1,5 @@
-// The storage account and blob container for leases. The identity can write only in the container.
+// The storage account and blob container for leases and for the earlier templates of fleets, which may contain secrets.
+// The identity can write only in the container.
 targetScope = 'resourceGroup'
 
 param location string

@@ -16,7 +16,7 @@ from azure.storage.blob.aio import BlobLeaseClient, ContainerClient
 from providers.azure.http.proxies import proxy_options
 from providers.azure.lease_errors import code_of, lease_errors
 from providers.errors import LeaseLost
-from providers.leases import Holder, LeaseRecord
+from providers.leases import TEMPLATES, Holder, LeaseRecord
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _LEASED = "leased"
+_SPARE_ENTRIES = 100
+"""Room for new leases in a page of the list."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +46,7 @@ class LeaseAccess:
 
 
 class AzureLeases:
-    """A lease store in a blob container. A call takes at most ``call_seconds``."""
+    """A lease store and document store in a blob container. A call takes at most ``call_seconds``."""
 
     def __init__(self, address: LeaseAddress, access: LeaseAccess, *, call_seconds: float) -> None:
         self._address = address
@@ -52,6 +54,7 @@ class AzureLeases:
         self._seconds = call_seconds
         self._open: ContainerClient | None = None
         self._credential: AsyncTokenCredential | None = None
+        self._page_size: int | None = None
 
     async def acquire(self, name: str, holder: Holder, *, token: str, seconds: int) -> None:
         """Acquire the lease and store its holder. Creates the blob if it does not exist."""
@@ -82,12 +85,20 @@ class AzureLeases:
             return
 
     async def list_leases(self) -> Sequence[LeaseRecord]:
-        """List the blobs, with one request for each 5,000."""
+        """List the blobs, with one request for each 5,000. The list ends where the documents begin."""
         prefix = f"{self._address.prefix}/" if self._address.prefix else ""
 
         async def listed() -> list[LeaseRecord]:
-            blobs = self._container().list_blobs(name_starts_with=prefix, include=["metadata"])
-            return [_record(blob, prefix) async for blob in blobs]
+            records: list[LeaseRecord] = []
+            async for blob in self._container().list_blobs(
+                name_starts_with=prefix, include=["metadata"], results_per_page=self._page_size
+            ):
+                if blob.name.startswith(f"{prefix}{TEMPLATES}"):
+                    # There can be one for each fleet, and leases are listed every few seconds.
+                    self._page_size = min(5000, len(records) + _SPARE_ENTRIES)
+                    break
+                records.append(_record(blob, prefix))
+            return records
 
         return await self._bounded(listed)
 
@@ -97,6 +108,34 @@ class AzureLeases:
             await self._bounded(self._blob(name).delete_blob)
         except LeaseLost:
             return
+
+    def place_of(self, name: str) -> str:
+        """Return the URL of a blob."""
+        address = self._address
+        return "/".join(
+            filter(None, (address.account_url, address.container, address.prefix, name))
+        )
+
+    async def read_document(self, name: str) -> bytes | None:
+        """Return the content of a blob; None if it does not exist. A missing container is an error."""
+
+        async def download() -> bytes | None:
+            try:
+                return await (await self._blob(name).download_blob()).readall()
+            except ResourceNotFoundError as error:
+                if code_of(error) != "BlobNotFound":
+                    raise
+                return None
+
+        return await self._bounded(download)
+
+    async def write_document(self, name: str, content: bytes) -> None:
+        """Replace a blob. Azure shows its new content only when it is complete."""
+        await self._bounded(lambda: self._blob(name).upload_blob(content, overwrite=True))
+
+    async def delete_document(self, name: str) -> None:
+        """Delete a blob if it exists."""
+        await self.forget(name)
 
     async def close(self) -> None:
         """Close the connection and the credential."""

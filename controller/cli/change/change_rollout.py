@@ -98,7 +98,13 @@ def _context(fleet: Fleet, observed: Observed) -> PlanningContext:
 def _dry_pass(request: RolloutRequest, fleet: Fleet) -> PassReport:
     with open_provider(request.source, read_only=True) as composition:
         return composition.run(
-            run_pass(fleet, composition.provider, composition.clock, dry_run=True)
+            run_pass(
+                fleet,
+                composition.provider,
+                composition.clock,
+                dry_run=True,
+                services=composition.services,
+            )
         )
 
 

@@ -125,12 +125,13 @@ class FleetLeases:
     def run(self, work: Callable[[Composition], Coroutine[Any, Any, T]]) -> T:
         """Run ``work`` while holding the leases of all fleets. Raises ``CommandError`` if one is not available.
 
-        The provider that ``work`` gets sends changes only while the leases are valid.
+        The provider and the services that ``work`` gets make changes only while the leases are valid.
         """
         from controller.cli.inspect.open_provider import FAILURE_CODES
         from controller.engine.gate.lease_fence import with_lease
         from controller.engine.lease.fleet_lease import key_of
         from controller.engine.reconcile.pass_report import failure_verdict
+        from controller.engine.services.fenced import fenced_services
         from controller.engine.setup.compose import CompositionError
         from controller.engine.setup.leases import command_lease, while_holding
         from providers.errors import LeaseHeld, ProviderError
@@ -141,7 +142,12 @@ class FleetLeases:
             code = FAILURE_CODES.get(error.verdict, Exit.ERROR)
             raise CommandError(str(error), code=code) from error
         provider = with_lease(self.composition.provider, fleet_lease, self.composition.clock)
-        composition = replace(self.composition, provider=provider)
+        services = fenced_services(
+            self.composition.services,
+            lambda ref: fleet_lease.write_refusal(key_of(ref), fleet_lease.mutation_seconds),
+            self.composition.clock,
+        )
+        composition = replace(self.composition, provider=provider, services=services)
         keys = [key_of(fleet.ref) for fleet in self.fleets]
         try:
             return self.composition.run(while_holding(fleet_lease, keys, lambda: work(composition)))

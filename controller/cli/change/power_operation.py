@@ -80,7 +80,9 @@ def operate(request: PowerRequest) -> int:
 
 async def _check(request: PowerRequest, fleet: Fleet, composition: Composition) -> PassReport:
     """Observe the fleet, and raise ``CommandError`` if the operation should not be made."""
-    report = await run_pass(fleet, composition.provider, composition.clock, dry_run=True)
+    report = await run_pass(
+        fleet, composition.provider, composition.clock, dry_run=True, services=composition.services
+    )
     observed = observed_of(report)
     context = build_context(fleet, observed, Memory(), observed.observed_at)
     member = _member(fleet, context.observed.members, request.instance[1])

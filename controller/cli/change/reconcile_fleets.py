@@ -9,7 +9,7 @@ from controller.cli.change.audit_recording import Recording, recorded
 from controller.cli.change.leases import FleetLeases, LeaseOptions
 from controller.cli.change.reconcile_output import Result, print_result
 from controller.cli.change.saved_plans import apply_saved, plan_from_observation, save_plan
-from controller.cli.inspect.load_specs import load_specs
+from controller.cli.inspect.load_specs import load_specs, warn_about_hooks
 from controller.cli.inspect.observe_fleets import print_errors
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.inspect.pass_results import end_code, exit_code
@@ -81,6 +81,7 @@ def reconcile(request: ReconcileRequest) -> int:
     saved = f"planning from {file} without a provider" if file else ""
     printer.message(f"evenkeel: {saved or request.source.sentence}")
     specs = load_specs(request.paths, printer, request.allowed_groups)
+    warn_about_hooks(specs.fleets, printer)
     fleets = approve(specs.fleets, request.tokens, printer)
     removed = removed_specs(request.base, request.paths, specs) if request.base else ()
     result = _run(request, fleets)
@@ -124,21 +125,33 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
     if request.observed is not None:
         reports = plan_from_observation(request.observed, fleets)
         return Result(tuple(fleets), reports, dry_run=True)
+    lease = request.leasing.settings(request.source, "reconcile")
     if request.dry_run:
-        with open_provider(request.source, read_only=True) as composition:
+        with open_provider(request.source, read_only=True, lease=lease) as composition:
             reports = composition.run(
-                reconcile_once(fleets, composition.provider, composition.clock, dry_run=True)
+                reconcile_once(
+                    fleets,
+                    composition.provider,
+                    composition.clock,
+                    dry_run=True,
+                    services=composition.services,
+                )
             )
             _log(request.printer, reports)
         return Result(tuple(fleets), reports, dry_run=True)
     from controller.engine.setup.leases import mutation_seconds, this_controller
 
-    lease = request.leasing.settings(request.source, "reconcile")
     if request.source.provider == "azure":
         own = replace(this_controller(lease), is_converging=request.until_converged)
         fleets = [replace(fleet, controller=own) for fleet in fleets]
     with (
-        open_provider(request.source, mutation_seconds=mutation_seconds(lease)) as composition,
+        open_provider(
+            request.source,
+            mutation_seconds=mutation_seconds(lease),
+            lease=lease,
+            # A saved plan is applied as it was shown, and the answer of a hook could change it.
+            hooks=request.saved is None,
+        ) as composition,
         recorded(request.recording(fleets), composition, request.printer) as wrap_provider,
     ):
         return _change(request, FleetLeases(composition, lease, fleets), wrap_provider)
@@ -160,7 +173,11 @@ def _change(
         if saved is not None:
             return await apply_saved(saved, fleets, fenced, wrap_provider, plan_again=plan_again)
         return await reconcile_once(
-            fleets, fenced.provider, fenced.clock, wrap_provider=wrap_provider
+            fleets,
+            fenced.provider,
+            fenced.clock,
+            wrap_provider=wrap_provider,
+            services=fenced.services,
         )
 
     reports = leases.run(once)
@@ -184,6 +201,7 @@ def _until_converged(
                 timeout_seconds=timeout,
                 on_pass=_with_log(printer, note),
                 wrap_provider=wrap_provider,
+                services=fenced.services,
             )
             await end_command(fleets, found.reports, fenced.provider, wrap_provider)
             return found

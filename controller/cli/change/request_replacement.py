@@ -101,7 +101,13 @@ async def _planned(
     """Return the plans that the request leads to."""
     reports: list[PassReport] = []
     for fleet in fleets:
-        report = await run_pass(fleet, composition.provider, composition.clock, dry_run=True)
+        report = await run_pass(
+            fleet,
+            composition.provider,
+            composition.clock,
+            dry_run=True,
+            services=composition.services,
+        )
         if report.observed is not None:
             value = _new_value(request, fleet, report.observed, names[fleet.ref.id])
             observed = _with_tag(report.observed, value)

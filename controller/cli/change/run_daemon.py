@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TextIO
 
 from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
+from controller.cli.options.config_hooks import configured_hooks
 from controller.cli.output.daemon_text import DaemonDescriptions
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.engine.daemon.daemon import WORKERS
@@ -97,6 +98,9 @@ def run(request: RunRequest) -> int:
             read_only=request.dry_run,
             mutation_seconds=mutation_seconds(lease),
             speed=request.speed,
+            # A dry run takes no lease, but reads the templates beside them.
+            lease=request.leasing.settings(request.source, "run"),
+            hooks=True,
         ) as composition,
         without_blocking(sys.stderr) as log_stream,
     ):
@@ -185,6 +189,7 @@ class _Run:
             # Daemons that start together must not make their passes at the same times.
             seed=os.getpid(),
             workers=WORKERS,
+            hooks=frozenset(configured_hooks()),
             lister=provider if isinstance(provider, ScaleSetLister) else None,
             # The file of a simulated region has one process at a time.
             controller=this_controller(self.lease) if self._is_azure else None,

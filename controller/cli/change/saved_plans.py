@@ -93,7 +93,9 @@ async def apply_saved(
         for fleet in fleets
         if fleet.title in saved
     ]
-    reports = await reconcile_once(wanted, composition.provider, composition.clock, dry_run=True)
+    reports = await reconcile_once(
+        wanted, composition.provider, composition.clock, dry_run=True, services=composition.services
+    )
     # The plan compared here is applied as it is; planning a third time could give a different one.
     changed = [line for report in reports for line in _differences(saved[report.fleet], report)]
     if changed:
@@ -105,7 +107,12 @@ async def apply_saved(
         )
     done = (
         apply_plan(
-            fleet, report, composition.provider, composition.clock, wrap_provider=wrap_provider
+            fleet,
+            report,
+            composition.provider,
+            composition.clock,
+            wrap_provider=wrap_provider,
+            services=composition.services,
         )
         for fleet, report in zip(wanted, reports, strict=True)
     )

@@ -86,15 +86,12 @@ async def _change(
     wrap_provider: ProviderWrapper | None,
     printer: Printer,
 ) -> None:
-    provider, clock = composition.provider, composition.clock
-    reports = [await run_pass(fleet, provider, clock, dry_run=True) for fleet in fleets]
+    reports = [await _dry_pass(fleet, composition) for fleet in fleets]
     for fleet, report in zip(fleets, reports, strict=True):
         change.values(fleet, observed_of(report))
     for fleet, first in zip(fleets, reports, strict=True):
         # The other fleets were observed before the change of the first, which may have taken minutes.
-        report = (
-            first if fleet is fleets[0] else await run_pass(fleet, provider, clock, dry_run=True)
-        )
+        report = first if fleet is fleets[0] else await _dry_pass(fleet, composition)
         for attempt in range(1, _ATTEMPTS + 1):
             report = await _after_deletions(fleet, report, composition, printer)
             try:
@@ -106,7 +103,13 @@ async def _change(
                     raise CommandError(
                         f"{fleet.title}: {error}", code=failure_code(error)
                     ) from error
-            report = await run_pass(fleet, provider, clock, dry_run=True)
+            report = await _dry_pass(fleet, composition)
+
+
+async def _dry_pass(fleet: Fleet, composition: Composition) -> PassReport:
+    return await run_pass(
+        fleet, composition.provider, composition.clock, dry_run=True, services=composition.services
+    )
 
 
 async def _after_deletions(
@@ -124,7 +127,7 @@ async def _after_deletions(
             names = some(report.plan.deleting)
             printer.message(f"evenkeel: {fleet.title}: waiting for the deletion of {names}")
         await clock.sleep(_POLL_SECONDS)
-        report = await run_pass(fleet, provider, clock, dry_run=True)
+        report = await _dry_pass(fleet, composition)
     raise CommandError(
         f"{fleet.title}: a deletion is still running after ten minutes, and changing the scale set could interrupt it",
         hint="try again later",

@@ -50,7 +50,7 @@ def command(
     printer: Printer,
 ) -> int:
     """Compile the files, and print errors on stdout and their number on stderr."""
-    from controller.cli.inspect.load_specs import read_specs
+    from controller.cli.inspect.load_specs import read_specs, warn_about_hooks
     from controller.cli.output.diagnostics import summary
     from controller.core.report.spec_name_notes import ended_protections
     from controller.engine.system.clock import WallClock
@@ -62,6 +62,7 @@ def command(
     for fleet in specs.fleets:
         for note in ended_protections(fleet, WallClock().now).values():
             printer.message(f"evenkeel: fleet {fleet.title}: {note}")
+    warn_about_hooks(specs.fleets, printer)
     checked = f"{counted(specs.files, 'file')}, {counted(len(specs.fleets), 'valid fleet')}"
     printer.message(f"evenkeel: checked {checked}: {summary(specs.diagnostics)}")
     return Exit.ERROR if specs.has_errors else Exit.DONE

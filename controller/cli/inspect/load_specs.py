@@ -5,10 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.cli.options.config_hooks import configured_hooks
 from controller.cli.output.diagnostics import render_text
 from controller.cli.terminal.exit_codes import CommandError
 from controller.core.desired import labels
 from controller.core.desired.accepted_specs import key_of
+from controller.engine.services.hook_definition import undefined_hooks
 from controller.sources.allowed_groups import restrict
 from controller.sources.files.first_boot_files import read_referenced_file
 from controller.sources.files.spec_files import missing_fleet, read_sources
@@ -72,6 +74,12 @@ def load_specs(
     if specs.broken:
         printer.message(f"evenkeel: {_frozen(len(specs.broken))}")
     return specs
+
+
+def warn_about_hooks(fleets: Sequence[Fleet], printer: Printer) -> None:
+    """Report on stderr the hooks that specs name and that the config file does not define."""
+    for sentence in undefined_hooks(fleets, configured_hooks()):
+        printer.message(f"evenkeel: warning: {sentence}")
 
 
 def select_fleets(

@@ -96,7 +96,9 @@ async def observe_prepared(
 ) -> tuple[ObservedFleets, tuple[PassReport, ...]]:
     """Make one dry-run pass over each fleet."""
     fleets = prepared.fleets
-    reports = await reconcile_once(fleets, composition.provider, composition.clock, dry_run=True)
+    reports = await reconcile_once(
+        fleets, composition.provider, composition.clock, dry_run=True, services=composition.services
+    )
     now = composition.clock.now
     result = ObservedFleets(
         fleet_views=tuple(fleet_views_of(fleets, reports)),

@@ -4,11 +4,17 @@ from __future__ import annotations
 
 import os
 from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+import click
+
+from controller.cli.options.config_hooks import configured_hooks
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.engine.reconcile.pass_report import Verdict
 from controller.engine.setup.compose import CompositionError, Settings, compose
+from controller.engine.setup.leases import NONE, LeaseSettings
+from controller.engine.setup.services import with_services
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,11 +35,14 @@ def open_provider(
     read_only: bool = False,
     mutation_seconds: float | None = None,
     speed: float | None = None,
+    lease: LeaseSettings | None = None,
+    hooks: bool = False,
 ) -> Iterator[Composition]:
     """Open the provider for the duration of a ``with`` block. Raises ``CommandError``.
 
     ``read_only``: requests that would change something in Azure are not sent. ``mutation_seconds``: the timeout of a
     change. ``speed``: the clock of a simulated region runs on its own, this many times as fast as the wall clock.
+    ``lease`` says where templates are stored, for a command with such options. ``hooks``: passes may call hooks.
     """
     if not source.provider:
         raise CommandError(
@@ -53,7 +62,26 @@ def open_provider(
         speed=speed,
     )
     with composed(settings) as composition:
-        yield composition
+        defined = configured_hooks() if hooks else None
+        yield with_services(composition, settings, lease or _lease_of_changes(), defined)
+
+
+def _lease_of_changes() -> LeaseSettings:
+    """Return where ``run`` and ``reconcile`` store templates, as far as the environment and the config file tell."""
+    where = _setting("lease", "EVENKEEL_LEASE") or NONE
+    directory = (
+        _setting("state_dir", "EVENKEEL_STATE_DIR") or LeaseSettings(NONE, "").state_directory
+    )
+    return LeaseSettings(where, "read", Path(directory), environment=os.environ)
+
+
+def _setting(name: str, variable: str) -> str:
+    context = click.get_current_context(silent=True)
+    if context and context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE:
+        return str(context.params[name])
+    defaults = (context.find_root().default_map if context else None) or {}
+    in_file = (defaults.get(command, {}).get(name) for command in ("run", "reconcile"))
+    return os.environ.get(variable) or next(filter(None, in_file), "")
 
 
 @contextmanager

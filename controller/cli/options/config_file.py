@@ -2,6 +2,7 @@
 
 Keys are the long options in camelCase. A key at the top level applies to all commands that have the option; a key below
 the name of a command applies to that command and overrides the top level. Unknown keys and wrong types are errors.
+The key ``hooks`` is no option: it defines the hooks that specs can name.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from controller.cli.options import config_hooks
 from controller.cli.options.durations import Seconds, has_unit
 from controller.cli.options.settings import COMMAND_LINE_ONLY, Setting, settings_of
 from controller.spec.diagnostics.codes import Code
@@ -27,11 +29,13 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
+    from controller.engine.services.hook_definition import HookDefinition
+
 SYSTEM_FILE = "/etc/evenkeel/config.yaml"
 """The only config file that is read by default. Only root can write it.
 
 A file in the current directory is never read by default: it may come from a repository of specs that others can write
-to, and must not choose the provider or the identity.
+to, and must not choose the provider or the identity, or define hooks.
 """
 
 NO_FILE = "none"
@@ -47,6 +51,7 @@ class Config:
     defaults: dict[str, Any] = field(default_factory=dict)
     places: dict[tuple[str, ...], str] = field(default_factory=dict)
     diagnostics: tuple[Diagnostic, ...] = ()
+    hooks: dict[str, HookDefinition] = field(default_factory=dict)
 
 
 def read_config(path: Path, program: click.Group) -> Config:
@@ -56,7 +61,7 @@ def read_config(path: Path, program: click.Group) -> Config:
         return Config(diagnostics=(to_diagnostic(text, str(path), SpecLines()),))
     lines = split_lines(text)
     composed = compose(text)
-    reader = _Reader(str(path), settings_of(program))
+    reader = _Reader(path, settings_of(program))
     reader.problems += [*forbidden_characters(lines), *composed.problems]
     if len(composed.documents) > 1:
         line = composed.documents[1].line
@@ -64,20 +69,21 @@ def read_config(path: Path, program: click.Group) -> Config:
         reader.problems.append(Problem(Code.TOO_MANY_DOCUMENTS, words, Span(line, 1, 2)))
     elif composed.documents and composed.documents[0].root is not None:
         reader.read(composed.documents[0].root)
-    spec_lines = SpecLines(lines)
+    spec_lines = SpecLines(config_hooks.without_urls(lines))
     diagnostics = sort_diagnostics(
         to_diagnostic(one, str(path), spec_lines) for one in reader.problems
     )
-    return Config(reader.defaults, reader.places, diagnostics)
+    return Config(reader.defaults, reader.places, diagnostics, reader.hooks)
 
 
 class _Reader:
     """Reads the mapping of a config file."""
 
-    def __init__(self, file: str, settings: Sequence[Setting]) -> None:
+    def __init__(self, file: Path, settings: Sequence[Setting]) -> None:
         self.defaults: dict[str, Any] = {}
         self.places: dict[tuple[str, ...], str] = {}
         self.problems: list[Problem] = []
+        self.hooks: dict[str, HookDefinition] = {}
         self._file = file
         self._settings = settings
         self._commands = {one.path for one in settings}
@@ -92,7 +98,10 @@ class _Reader:
         own: list[tuple[tuple[str, ...], MappingNode]] = []
         for key, node in root.entries.items():
             known = [one for one in self._settings if one.key == key]
-            if known and not isinstance(node, MappingNode):
+            if key == config_hooks.KEY:
+                self.hooks, problems = config_hooks.read_hooks(node, self._file.absolute().parent)
+                self.problems += problems
+            elif known and not isinstance(node, MappingNode):
                 self._take(known, node)
             elif any(path[0] == key for path in self._commands):
                 own += self._sections((key,), node)
@@ -158,6 +167,7 @@ class _Reader:
             known += [one[len(path)] for one in self._commands if one[: len(path)] == path != one]
         else:
             known = [one.key for one in self._settings] + [one[0] for one in self._commands]
+            known.append(config_hooks.KEY)
         names = tuple(dict.fromkeys(known))
         meant = closest_field(key, names)
         remedy = (
@@ -165,6 +175,8 @@ class _Reader:
             if meant
             else "`evenkeel --config none config view` lists all settings"
         )
+        if key == config_hooks.KEY:
+            remedy = "hooks apply to all commands: move them to the top level"
         if key in COMMAND_LINE_ONLY:
             remedy = f"pass {COMMAND_LINE_ONLY[key]} on the command line"
         of = f" of `{' '.join(path)}`" if path else ""

@@ -7,16 +7,17 @@ from typing import TYPE_CHECKING
 
 from controller.cli.options.settings import setting_values
 from controller.cli.terminal.columns import print_columns
-from controller.formats.redact import redact
+from controller.formats.redact import redact, redact_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     import click
 
     from controller.cli.options.config_file import Config
     from controller.cli.options.settings import SettingValue
     from controller.cli.terminal.screen import Screen
+    from controller.engine.services.hook_definition import HookDefinition
     from providers.base import Json
 
 
@@ -29,7 +30,15 @@ def config_lines(context: click.Context, screen: Screen, *, origins: bool) -> li
         rows.setdefault(key, []).append(" ".join(one.setting.path))
     header = ("SETTING", "VALUE", *(("ORIGIN",) if origins else ()), "COMMANDS")
     body = [(*key, ", ".join(commands)) for key, commands in sorted(rows.items())]
-    return print_columns([header, *body], width=screen.table_width, fold=screen.live)
+    lines = print_columns([header, *body], width=screen.table_width, fold=screen.live)
+    hooks = [
+        (name, redact_text(one.target), f"{one.timeout_seconds:g}s", f"{one.quiet_seconds}s")
+        for name, one in _hooks(context).items()
+    ]
+    if hooks:
+        table = [("HOOK", "TARGET", "TIMEOUT", "QUIET"), *hooks]
+        lines += ["", *print_columns(table, width=screen.table_width, fold=screen.live)]
+    return lines
 
 
 def config_document(context: click.Context) -> dict[str, Json]:
@@ -46,7 +55,21 @@ def config_document(context: click.Context) -> dict[str, Json]:
             }
             for one in _values(context)
         ],
+        "hooks": [
+            {
+                "name": name,
+                "target": redact_text(one.target),
+                "timeoutSeconds": one.timeout_seconds,
+                "quietSeconds": one.quiet_seconds,
+            }
+            for name, one in _hooks(context).items()
+        ],
     }
+
+
+def _hooks(context: click.Context) -> Mapping[str, HookDefinition]:
+    config: Config | None = context.find_root().meta.get("evenkeel.config")
+    return config.hooks if config else {}
 
 
 def _values(context: click.Context) -> Iterable[SettingValue]:

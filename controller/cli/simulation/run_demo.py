@@ -18,6 +18,7 @@ from controller.cli.terminal.exit_codes import CommandError
 from controller.cli.terminal.screen import Paint
 from controller.engine.reconcile.converge import EndReason, converge
 from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.setup.services import simulation_services
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView, spread_sentence
 from providers.base import LockLevel
@@ -48,6 +49,7 @@ class Demo:
         self._screen = replace(printer.out, live=False)
         self._region = SimulatedRegion.fresh(START, seed=SEED)
         self._provider = SimulatedProvider(self._region)
+        self._services = simulation_services(self._region.clock)
         self._fleets = list(demo_fleets())
 
     async def run(self) -> bool:
@@ -93,6 +95,7 @@ class Demo:
             self._region.clock,
             timeout_seconds=TIMEOUT_SECONDS,
             on_pass=progress.note,
+            services=self._services,
         )
         self._lines([""])
         return ended.end is EndReason.CONVERGED
@@ -133,7 +136,9 @@ class Demo:
         self._lines([*summary_lines(self._views(reports), self._screen)])
 
     async def _observe(self) -> tuple[PassReport, ...]:
-        return await reconcile_once(self._fleets, self._provider, self._region.clock, dry_run=True)
+        return await reconcile_once(
+            self._fleets, self._provider, self._region.clock, dry_run=True, services=self._services
+        )
 
     def _views(self, reports: Sequence[PassReport]) -> list[PlanView]:
         return [

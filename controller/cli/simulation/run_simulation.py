@@ -18,6 +18,7 @@ from controller.cli.terminal.screen import shorten
 from controller.engine.daemon.simulation import simulate_passes
 from controller.engine.gate.call_counts import MeteringMiddleware
 from controller.engine.setup.compose import SIMULATED, Settings
+from controller.engine.setup.services import simulation_services
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -90,6 +91,7 @@ def simulate(request: SimulateRequest) -> int:
                 random.Random(request.seed),  # noqa: S311 -- jitter, not secrets
                 seconds=request.hours * _SECONDS_PER_HOUR,
                 resync_seconds=request.resync_seconds,
+                services=simulation_services(composition.clock),
             )
         )
     result = SimulationResult(START, request.hours, request.seed, histories, calls.counts)

@@ -7,8 +7,9 @@ new pass starts, running passes finish or are cancelled, and leases are released
 from __future__ import annotations
 
 import asyncio
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Protocol
 
@@ -19,7 +20,7 @@ from controller.engine.daemon.worker import PASS_SECONDS, end_records, reconcile
 from controller.engine.system.clock import sleep_unless
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping
+    from collections.abc import AsyncIterator, Callable, Collection, Coroutine, Iterable, Mapping
     from typing import Any
 
     from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs
@@ -27,7 +28,10 @@ if TYPE_CHECKING:
     from controller.engine.daemon.worker import Dependencies
 
 WORKERS = 24
-"""Number of fleets that are reconciled at the same time, of which eight can be in the same subscription and region."""
+"""Number of fleets that are reconciled at the same time, of which eight can be in the same subscription and region.
+
+Passes that wait for hooks do not count.
+"""
 
 LAST_CHANGE_SECONDS = 8.0
 """How long after the stop a pass may still send changes."""
@@ -97,6 +101,7 @@ class Daemon:
         self._read_sources: set[str] = set()
         self._started: dict[str, float] = {}
         self._tasks: list[asyncio.Task[None]] = []
+        self._replaced: set[str] = set()
         self.kept_records: Mapping[str, str] = {}
         self.queue = WorkQueue(
             deps.clock, workers=workers, admit=self._admit, lane=self._lane, shares=self._shares
@@ -174,10 +179,9 @@ class Daemon:
 
     async def run(self, source: SpecFeed, stop: asyncio.Event) -> bool:
         """Run until ``stop`` is set, then shut down. Return False if passes had to be cancelled."""
-        self._tasks = [
-            asyncio.create_task(self._supervise(f"worker {number}", self._work, stop))
-            for number in range(self.workers)
-        ]
+        self._tasks = []
+        for number in range(self.workers):
+            self._start_worker(f"worker {number}", stop)
         finished = asyncio.Event()
         fleet_lease, store = self._deps.fleet_lease, self._deps.store
         leases = asyncio.create_task(
@@ -215,11 +219,26 @@ class Daemon:
         await _cancel(left)
         return not left
 
-    async def _work(self) -> None:
+    def _start_worker(self, name: str, stop: asyncio.Event) -> None:
+        work = partial(self._work, partial(self._start_worker, name, stop))
+        self._tasks.append(asyncio.create_task(self._supervise(name, work, stop)))
+
+    @asynccontextmanager
+    async def _waiting(self, key: str, start_worker: Callable[[], None]) -> AsyncIterator[None]:
+        """Let a new worker take the place of one whose pass waits for hooks. The old one ends with its pass."""
+        if key not in self._replaced:
+            self._replaced.add(key)
+            start_worker()
+        with self.queue.idle(key):
+            yield
+
+    async def _work(self, start_worker: Callable[[], None]) -> bool:
+        """Make passes. Return True if another worker has taken the place of this one."""
         while (entry := await self.queue.take()) is not None:
             self._started[entry.key] = self._deps.monotonic_clock.elapsed
+            waiting = partial(self._waiting, entry.key, start_worker)
             try:
-                next_pass = await reconcile_fleet(self._deps, entry)
+                next_pass = await reconcile_fleet(self._deps, entry, waiting)
             except Exception as error:  # noqa: BLE001 -- an unexpected error must not end a worker
                 self._observer.part_failed(f"pass over {entry.key}", error)
                 next_pass = self._after_internal_error(entry)
@@ -231,6 +250,11 @@ class Daemon:
                 self.queue.add(
                     entry.key, next_pass.urgency, next_pass.seconds, failing=next_pass.failing
                 )
+            if entry.key in self._replaced:
+                self._replaced.remove(entry.key)
+                self._tasks = [one for one in self._tasks if one is not asyncio.current_task()]
+                return True
+        return False
 
     def _after_internal_error(self, entry: QueueEntry) -> NextPass:
         state = self._deps.store.fleet(entry.key)
@@ -279,13 +303,17 @@ class Daemon:
             await self._deps.monotonic_clock.sleep(self._heartbeat_seconds)
 
     async def _supervise(
-        self, part: str, begin: Callable[[], Coroutine[Any, Any, None]], stop: asyncio.Event
+        self, part: str, begin: Callable[[], Coroutine[Any, Any, bool | None]], stop: asyncio.Event
     ) -> None:
-        """Run a part of the daemon. After a failure, report it and restart the part with increasing pauses."""
+        """Run a part of the daemon. After a failure, report it and restart the part with increasing pauses.
+
+        A part that returns True is not restarted.
+        """
         failures = 0
         while not stop.is_set():
             try:
-                await begin()
+                if await begin():
+                    return
             except Exception as error:  # noqa: BLE001 -- no part may end the daemon
                 self._observer.part_failed(part, error)
             if not stop.is_set():

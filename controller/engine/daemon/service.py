@@ -60,7 +60,7 @@ class ServiceSettings:
     the audit trail, whose file is ``audit``. ``tokens`` are approvals given at the start. ``seed`` is that of
     the jitter. ``controller`` is recorded on the scale sets; None records nothing and ignores other controllers.
     The status page and the probes expect a heartbeat every two seconds. With a ``lister``, subscriptions are searched
-    for fleets that no spec names.
+    for fleets that no spec names. ``hooks`` are the names of those that are defined.
     """
 
     resync_seconds: float
@@ -73,6 +73,7 @@ class ServiceSettings:
     heartbeat_seconds: float = HEARTBEAT_SECONDS
     controller: Controller | None = None
     lister: ScaleSetLister | None = None
+    hooks: frozenset[str] = frozenset()
 
 
 class Service:
@@ -251,6 +252,7 @@ class Service:
             ),
             controller=settings.controller,
             descends=self._descends,
+            services=composition.services,
         )
 
     async def _descends(self, spec: AcceptedSpec, older: str) -> bool:
@@ -303,6 +305,7 @@ class Service:
 
     def _accept(self, accepted: AcceptedSpecs) -> None:
         self._log.specs(accepted)
+        self._log.hooks(accepted, self._settings.hooks)
         # Metrics are kept by name, so a fleet that moved to another scale set keeps its own.
         before, self._fleet_names = (
             self._fleet_names,

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.engine.services.hook_definition import undefined_hooks
+
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
     from controller.engine.audit.trail import Trail
@@ -29,6 +31,7 @@ class ServiceLog:
         self._watcher: tuple[tuple[str, ...], tuple[Diagnostic, ...]] = ((), ())
         self._problem: str | None = None
         self._ignored = ""
+        self._undefined: frozenset[str] = frozenset()
         self._without_spec: dict[str, list[str]] = {}
 
     def line(self, event: str, *, warning: bool = False, **facts: object) -> None:
@@ -46,6 +49,14 @@ class ServiceLog:
             self.line("standing", fleet=before[key].name, freeze=None, gone=True)
         for source in accepted.sources:
             self._source(source)
+
+    def hooks(self, accepted: AcceptedSpecs, defined: Collection[str]) -> None:
+        """Log the hooks that specs name and that are not defined."""
+        found = undefined_hooks((one.fleet for one in accepted.specs if one.fleet), defined)
+        before, self._undefined = self._undefined, frozenset(found)
+        for sentence in found:
+            if sentence not in before:
+                self.line("intake", warning=True, trouble=sentence)
 
     def watcher(self, watcher: SpecWatcher) -> None:
         """Log new problems of the spec watcher and new errors in specs."""

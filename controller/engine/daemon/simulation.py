@@ -16,6 +16,7 @@ from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.worker import has_failed, is_in_progress
 from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.services.interfaces import NO_SERVICES, Services
 
 if TYPE_CHECKING:
     import random
@@ -89,6 +90,7 @@ async def simulate_passes(
     *,
     seconds: float,
     resync_seconds: float,
+    services: Services = NO_SERVICES,
 ) -> tuple[FleetHistory, ...]:
     """Make passes over all fleets for this many seconds, each when it is due.
 
@@ -101,7 +103,7 @@ async def simulate_passes(
         number = due.index(min(due))
         await clock.sleep(due[number] - clock.elapsed)
         history = histories[number]
-        report = await _pass(history, provider, clock)
+        report = await _pass(history, provider, clock, services)
         history.add(report)
         summary = PassSummary(report.next_pass_seconds, is_in_progress(report), history.failures)
         due[number] = clock.elapsed + next_pass(summary, rest, rng.random()).seconds
@@ -109,9 +111,16 @@ async def simulate_passes(
     return tuple(histories)
 
 
-async def _pass(history: FleetHistory, provider: Provider, clock: Clock) -> PassReport:
+async def _pass(
+    history: FleetHistory, provider: Provider, clock: Clock, services: Services
+) -> PassReport:
     memories = {history.fleet.title: history.last_report.memory} if history.last_report else {}
     (report,) = await reconcile_once(
-        [history.fleet], provider, clock, memories=memories, number=history.passes + 1
+        [history.fleet],
+        provider,
+        clock,
+        memories=memories,
+        number=history.passes + 1,
+        services=services,
     )
     return report

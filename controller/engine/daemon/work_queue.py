@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -78,6 +79,7 @@ class WorkQueue:
         self._max_failing = max(1, workers // 4)
         self._waiting: dict[str, QueueEntry] = {}
         self._running: dict[str, QueueEntry] = {}
+        self._idle: Counter[str] = Counter()
         self._wake_up = asyncio.Event()
         self._taking = asyncio.Lock()
         self._closed = False
@@ -118,6 +120,16 @@ class WorkQueue:
         """Report that the worker with this key has finished, so that the key can be taken again."""
         self._running.pop(key, None)
         self._wake_up.set()
+
+    @contextmanager
+    def idle(self, key: str) -> Iterator[None]:
+        """Do not count the pass over this key against any limit while the block runs. The key stays taken."""
+        self._idle[key] += 1
+        self._wake_up.set()
+        try:
+            yield
+        finally:
+            self._idle -= Counter([key])
 
     def close(self) -> None:
         """Accept no more keys, and let ``take`` return None."""
@@ -161,9 +173,10 @@ class WorkQueue:
         return [entry for _, entry in first.values()]
 
     def _due(self, now: float) -> Iterator[QueueEntry]:
-        failing = [self._shares(entry) for entry in self._running.values() if entry.failing]
-        used = Counter(name for entry in self._running.values() for name in self._shares(entry))
-        free = self._workers - len(self._running)
+        busy = [entry for key, entry in self._running.items() if key not in self._idle]
+        failing = [self._shares(entry) for entry in busy if entry.failing]
+        used = Counter(name for entry in busy for name in self._shares(entry))
+        free = self._workers - len(busy)
         for entry in self._waiting.values():
             if entry.due > now or entry.key in self._running:
                 continue

@@ -27,6 +27,9 @@ from controller.engine.reconcile.reconciler import (
     apply_plan,
     run_pass,
 )
+from controller.engine.services.fenced import fenced_services
+from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.engine.services.waiting import with_waiting
 from providers.errors import Transient
 
 if TYPE_CHECKING:
@@ -43,9 +46,10 @@ if TYPE_CHECKING:
     from controller.engine.lease.fleet_lease import FleetLease
     from controller.engine.reconcile.other_fleets import OtherFleets
     from controller.engine.reconcile.reconciler import ProviderWrapper
+    from controller.engine.services.waiting import Waiting
     from controller.engine.system.clock import DaemonClock, MonotonicClock
     from controller.spec.values import Controller, Fleet
-    from providers.base import Provider
+    from providers.base import Provider, ScaleSetRef
 
 PASS_SECONDS = 900.0
 """Timeout of a pass. Its longest regular wait, for a new scale set, is a tenth of that."""
@@ -88,10 +92,16 @@ class Dependencies:
     others: OtherFleets | None = None
     controller: Controller | None = None
     descends: Callable[[AcceptedSpec, str], Awaitable[bool]] | None = None
+    services: Services = NO_SERVICES
 
 
-async def reconcile_fleet(deps: Dependencies, entry: QueueEntry) -> NextPass | None:
-    """Make one pass over the fleet of a queue entry. Return None if the fleet no longer exists."""
+async def reconcile_fleet(
+    deps: Dependencies, entry: QueueEntry, waiting: Waiting
+) -> NextPass | None:
+    """Make one pass over the fleet of a queue entry. Return None if the fleet no longer exists.
+
+    The pass calls its hooks within ``waiting``.
+    """
     state = deps.store.fleet(entry.key)
     if state is None:
         return None
@@ -119,7 +129,22 @@ async def reconcile_fleet(deps: Dependencies, entry: QueueEntry) -> NextPass | N
     )
     if refusal is not None:
         return _skip_pass(deps, state, refusal)
-    return await _run_pass(deps, entry, state, fleet)
+    services = _fenced(deps, state, with_waiting(deps.services, waiting))
+    return await _run_pass(replace(deps, services=services), entry, state, fleet)
+
+
+def _fenced(deps: Dependencies, state: FleetState, services: Services) -> Services:
+    """Put the checks of a change in front of the services."""
+    lease = deps.fleet_lease
+
+    def refusal(_ref: ScaleSetRef) -> str | None:
+        # Other changes are sent for some more seconds, but a hook may take longer than the shutdown.
+        if deps.store.view().stopping:
+            return "the daemon is shutting down; the next process continues"
+        why = deps.change_refusal() or _superseded(deps, state)
+        return why or lease.write_refusal(state.key, lease.mutation_seconds)
+
+    return fenced_services(services, refusal, deps.clock)
 
 
 def _skip_pass(deps: Dependencies, state: FleetState, why: str) -> NextPass:
@@ -181,6 +206,7 @@ async def _plan_and_act(
             memory=known,
             number=state.passes + 1,
             others=deps.others,
+            services=deps.services,
         )
 
     planned = await plan(fleet)
@@ -195,7 +221,14 @@ async def _plan_and_act(
     if deps.dry_run or frozen or deps.problem() is not None or _superseded(deps, state):
         return planned
     started.append(planned)
-    return await apply_plan(fleet, planned, provider, deps.clock, wrap_provider=deps.wrap_provider)
+    return await apply_plan(
+        fleet,
+        planned,
+        provider,
+        deps.clock,
+        wrap_provider=deps.wrap_provider,
+        services=deps.services,
+    )
 
 
 async def _with_older_revision(

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.engine.reconcile.pass_report import Verdict
+from controller.engine.services.interfaces import NO_SERVICES, Services
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
 from controller.engine.system.trusted_clock import TrustedClock
@@ -75,7 +76,7 @@ class Composition:
 
     ``close`` closes the provider's connections. ``clock_problem`` returns why the clock is not
     trusted, or None, and ``clock_epoch`` changes when a new time is accepted. ``monotonic_clock``
-    is that of this machine; a simulated region may run faster.
+    is that of this machine; a simulated region may run faster. ``with_services`` adds the ``services``.
     """
 
     provider: Provider
@@ -85,6 +86,7 @@ class Composition:
     clock_problem: Callable[[], str | None] = _no_problem
     clock_epoch: Callable[[], int] = _same_epoch
     monotonic_clock: MonotonicClock = field(default_factory=WallClock)
+    services: Services = NO_SERVICES
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
         """Run ``work`` in a new event loop, and close all connections before it ends."""

@@ -23,15 +23,15 @@ from controller.engine.system.clock import WallClock
 from controller.engine.system.file_locks import HostLocks
 from controller.formats.text import whole_seconds
 from controller.spec.values import Controller
-from providers.errors import LeaseHeld
+from providers.errors import LeaseHeld, Rejected
 from providers.leases import Holder, LeaseAddress, LeaseAddressError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
     from controller.engine.lease.fleet_lease import CommandLease, FleetLease
-    from providers.azure.leases import LeaseAccess
-    from providers.leases import LeaseStore
+    from providers.azure.leases import AzureLeases, LeaseAccess
+    from providers.leases import DocumentStore
 
 T = TypeVar("T")
 
@@ -75,6 +75,45 @@ def daemon_lease(settings: LeaseSettings, on_problem: Callable[[str], None]) -> 
     if settings.is_leased:
         return DaemonShardLease(_held_leases(settings), on_problem)
     return _without_store(settings)
+
+
+def documents_beside_leases(settings: LeaseSettings) -> DocumentStore:
+    """Return the documents in the blob container of the leases."""
+    return _BlobDocuments(settings)
+
+
+class _BlobDocuments:
+    """Opens the container when it is first used. Most commands never do, and must not fail because of its settings."""
+
+    def __init__(self, settings: LeaseSettings) -> None:
+        self._settings = settings
+        self._opened: DocumentStore | None = None
+
+    def place_of(self, name: str) -> str:
+        return self._open().place_of(name)
+
+    async def read_document(self, name: str) -> bytes | None:
+        return await self._open().read_document(name)
+
+    async def write_document(self, name: str, content: bytes) -> None:
+        await self._open().write_document(name, content)
+
+    async def delete_document(self, name: str) -> None:
+        await self._open().delete_document(name)
+
+    async def close(self) -> None:
+        if self._opened is not None:
+            await self._opened.close()
+
+    def _open(self) -> DocumentStore:
+        if self._opened is None:
+            # A write is a read and an upload, which together count as one change.
+            seconds = LeaseTimes(self._settings.lease_seconds).mutation_seconds / 2
+            try:
+                self._opened = _store(self._settings, seconds)
+            except CompositionError as error:
+                raise Rejected("LeaseStoreUnusable", str(error)) from error
+        return self._opened
 
 
 async def while_holding(
@@ -151,18 +190,18 @@ def _without_store(settings: LeaseSettings) -> NoLease:
 
 def _held_leases(settings: LeaseSettings) -> HeldLeases:
     times = LeaseTimes(settings.lease_seconds)
-    store = _store(settings, times)
+    store = _store(settings, times.call_seconds)
     return HeldLeases(store, this_process(settings.role), WallClock(), times)
 
 
-def _store(settings: LeaseSettings, times: LeaseTimes) -> LeaseStore:
+def _store(settings: LeaseSettings, call_seconds: float) -> AzureLeases:
     from providers.azure.leases import AzureLeases
 
     try:
         address = LeaseAddress.parse(settings.lease)
     except LeaseAddressError as error:
         raise CompositionError(str(error), Verdict.FAILED) from error
-    return AzureLeases(address, _access(settings.environment), call_seconds=times.call_seconds)
+    return AzureLeases(address, _access(settings.environment), call_seconds=call_seconds)
 
 
 def _access(environment: Mapping[str, str]) -> LeaseAccess:

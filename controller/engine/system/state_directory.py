@@ -38,6 +38,7 @@ _OWN_FILES = (
     "region.json*",
     "sources.json",
     "sources.new",
+    "templates/",
 )
 """What Evenkeel writes into the directory. Specs can contain first-boot secrets, so git must not add them."""
 _MIN_FREE_BYTES = 1024 * 1024
