@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,19 @@ def test_unchanged_directory_settles_once(tmp_path: Path) -> None:
     source = PlainSource(str(create_specs(tmp_path)), pause)
     assert (names(source.read()), pause.elapsed) == (["web"], SETTLE_SECONDS)
     assert (names(source.read()), pause.elapsed) == (["web"], SETTLE_SECONDS)
+
+
+@pytest.mark.parametrize(
+    ("age", "waited"), [(60, STEP_SECONDS), (1, SETTLE_SECONDS), (-60, SETTLE_SECONDS)]
+)
+def test_old_files_have_settled(tmp_path: Path, age: int, waited: float) -> None:
+    """At the start, only files that were changed recently have to settle. Later edits always do."""
+    specs, clock = create_specs(tmp_path), ScriptedClock()
+    now = datetime.fromtimestamp((specs / "web.yaml").stat().st_ctime + age, UTC)
+    source = PlainSource(str(specs), clock, now=lambda: now)
+    assert (names(source.read()), clock.elapsed) == (["web"], waited)
+    (specs / "web.yaml").write_text(WEB.replace(": 6", ": 7"))
+    assert (names(source.read()), clock.elapsed) == (["web"], waited + SETTLE_SECONDS)
 
 
 def test_edit_between_readings_restarts_wait(tmp_path: Path) -> None:

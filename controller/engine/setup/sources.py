@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
+from controller.engine.system.clock import WallClock
 from controller.sources.base import Revision, Snapshot, SourceReadError
 from controller.sources.files.git_activity import find_repository
 from controller.sources.files.links import CONFIG_MAP_LINK, links_on
@@ -45,7 +46,7 @@ class _Opening:
             return GitSource(self.path, ref=self.ref)
         if kind == "link":
             return LinkSource(self.path, self.clock)
-        return PlainSource(self.path, self.clock)
+        return PlainSource(self.path, self.clock, now=lambda: WallClock().now)
 
 
 class AutoSource:

@@ -29,7 +29,8 @@ from controller.spec.diagnostics.codes import Code
 from controller.spec.yaml.source import FileRefusedError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
+    from datetime import datetime
 
     from controller.spec.compile import SpecSet
     from controller.spec.diagnostics.diagnostic import Diagnostic
@@ -53,6 +54,11 @@ SETTLE_SECONDS = 2.0
 """How long the content must stay the same. With 100 ms, a checkout that stalled for 250 ms was accepted.
 
 With two seconds, the first action follows at most four seconds after the edit.
+"""
+OLD_FILES = 2
+"""At the start, files that have not changed for this many times the settle time have settled.
+
+The margin is for the clock of a file server.
 """
 STEP_SECONDS = 0.25
 """Interval of the readings in between. A change is noticed at most this late."""
@@ -88,14 +94,20 @@ class _Reading:
 
 
 class PlainSource:
-    """A directory of spec files, or a single spec file."""
+    """A directory of spec files, or a single spec file. With ``now``, the time of day, old files are accepted sooner."""
 
     def __init__(
-        self, path: str, clock: Stopwatch, *, settle_seconds: float = SETTLE_SECONDS
+        self,
+        path: str,
+        clock: Stopwatch,
+        *,
+        settle_seconds: float = SETTLE_SECONDS,
+        now: Callable[[], datetime] | None = None,
     ) -> None:
         self.root = path
         self._cache = CompileCache()
         self._clock = clock
+        self._now = now
         self._settle_seconds = settle_seconds
         self._settled: tuple[_Reading, Snapshot | SourceReadError] | None = None
 
@@ -139,12 +151,26 @@ class PlainSource:
 
     def _stays_unchanged(self, reading: _Reading) -> bool:
         """Wait for the settle time. Return False as soon as something has changed."""
-        settled_at = reading.read_at + self._settle_seconds
+        seconds = STEP_SECONDS if self._is_old(reading) else self._settle_seconds
+        settled_at = reading.read_at + seconds
         while (left := settled_at - self._clock.elapsed) > 0:
             self._clock.wait(min(STEP_SECONDS, left))
             if self._compare(reading) != (True, True):
                 return False
         return True
+
+    def _is_old(self, reading: _Reading) -> bool:
+        """Whether this is the first reading, and its files and directories were last changed long enough ago."""
+        if self._now is None or self._settled is not None or reading.errors:
+            return False
+        paths = [*directories_below(Path(self.root)), *(Path(one.path) for one in reading.files)]
+        paths += [Path(os.path.realpath(path)).parent / name for path, name in reading.referenced]
+        try:
+            # Unlike the modification time, this one cannot be set by the program that copies a file.
+            changed = max(max(one.lstat().st_ctime, one.stat().st_ctime) for one in paths)
+        except (OSError, ValueError):
+            return False
+        return self._now().timestamp() - changed >= OLD_FILES * self._settle_seconds
 
     def _compare(self, reading: _Reading) -> tuple[bool, bool]:
         """Read again. Return whether the content is the same, and whether git has written nothing."""
