@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
 _IMAGE = re.compile(rb'"(?:publisher|offer|sku|product)":"[^"]*"')
 _SSH_KEY = re.compile(rb'("keyData":"[^\s"\\]+ +[^\s"\\]+)[^"\\]*"')
@@ -48,7 +48,7 @@ def _text_of_v1(text: bytes) -> bytes:
     return _SSH_KEY.sub(rb'\1"', text)
 
 
-FINGERPRINT_VERSIONS: dict[str, Callable[[bytes], bytes]] = {"v1": _text_of_v1}
+FINGERPRINT_VERSIONS: Mapping[str, Callable[[bytes], bytes]] = {"v1": _text_of_v1}
 """For each version, oldest first, the text that it digests, computed from today's canonical template document.
 
 VMs keep the fingerprint that they were created with, so the result of an entry must never change. If the same spec is to
@@ -67,12 +67,12 @@ class Fingerprints(NamedTuple):
     earlier: tuple[str, ...]
 
 
-def fingerprints(document: object) -> Fingerprints:
+def fingerprints(
+    document: object, versions: Mapping[str, Callable[[bytes], bytes]] = FINGERPRINT_VERSIONS
+) -> Fingerprints:
     """Return the fingerprints of a template document in all versions."""
     text = canonical(document)
-    *earlier, current = (
-        _short(version, text_of(text)) for version, text_of in FINGERPRINT_VERSIONS.items()
-    )
+    *earlier, current = (_short(version, text_of(text)) for version, text_of in versions.items())
     return Fingerprints(current, _short("v1", text), tuple(earlier))
 
 

@@ -239,7 +239,10 @@ def _window(window: Window) -> values.WeeklyWindow | values.Period:
 
 
 def _repair(repair: Repair, pools: Sequence[values.Pool]) -> values.Repair:
-    redeploy_erases = any(map(keeps_data_on_host, pools))
+    redeploy_erases = any(
+        keeps_data_on_host(pool.template.document, (size.name for size in pool.sizes))
+        for pool in pools
+    )
     default = ("Restart", "Replace") if redeploy_erases else ("Restart", "Redeploy", "Replace")
     return values.Repair(repair.grace_minutes, tuple(map(values.Action, repair.actions or default)))
 

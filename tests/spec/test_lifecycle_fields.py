@@ -252,6 +252,13 @@ def test_l36_data_disks_need_consent(lines: str, cause: str) -> None:
     assert found.message.startswith(f"{cause} would delete the data disk with LUN 3 (64 GiB)")
 
 
+def test_l36_beside_another_error() -> None:
+    """An error in another field of ``update`` does not hide the disks, but a misspelled consent does."""
+    for field, codes in (("perHour: 0", ["EK0704", "EK0205"]), ("dataDisks: Discad", ["EK0204"])):
+        errors = compiled(spec(f"{DISK}update: {{{field}}}")).errors
+        assert [one.code.value for one in errors] == codes
+
+
 def test_l36_covers_disks_in_overlay() -> None:
     """A data disk that the overlay defines is protected, too."""
     disks = "[{lun: 2, diskSizeGB: 8, createOption: Empty, deleteOption: Delete}]"

@@ -7,18 +7,20 @@ from typing import TYPE_CHECKING
 from providers.sizes import parse_size
 
 if TYPE_CHECKING:
-    from controller.spec.values import Pool
+    from collections.abc import Iterable
+
+    from providers.base import Document
 
 _FIRST_WITHOUT_DISK = {"B": 2, "D": 4, "DC": 3, "E": 4, "EC": 4, "F": 4, "FX": 1}
 """By family, the version from which only sizes with ``d`` in their name have a local disk."""
 
 
-def keeps_data_on_host(pool: Pool) -> bool:
-    """Whether VMs of a pool may have an ephemeral OS disk or a local disk."""
-    storage = pool.template.document.get("storageProfile")
+def keeps_data_on_host(document: Document, size_names: Iterable[str]) -> bool:
+    """Whether VMs with this template document and one of these sizes may have an ephemeral OS disk or a local disk."""
+    storage = document.get("storageProfile")
     os_disk = storage.get("osDisk") if isinstance(storage, dict) else None
     is_ephemeral = isinstance(os_disk, dict) and "diffDiskSettings" in os_disk
-    return is_ephemeral or any(has_local_disk(size.name) for size in pool.sizes)
+    return is_ephemeral or any(map(has_local_disk, size_names))
 
 
 def has_local_disk(size_name: str) -> bool:

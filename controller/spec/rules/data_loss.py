@@ -14,6 +14,14 @@ if TYPE_CHECKING:
     from controller.spec.model.template import Template
     from controller.spec.yaml.nodes import Path
 
+_DECIDING = (
+    (*SPEC, "update", "type"),
+    (*SPEC, "update", "replace"),
+    (*SPEC, "update", "dataDisks"),
+    (*SPEC, "repair", "actions"),
+)
+"""If one of these fields is invalid, it is not known whether disks are at risk."""
+
 
 def findings(document: FleetDocument) -> Iterator[Finding]:
     """Yield an error for each data disk that would be deleted with a replaced VM."""
@@ -37,7 +45,7 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
                 pool.at("template", *path),
                 f"{cause} would delete the data disk with LUN {lun}{size}{where} together with its VM",
                 f"write `deleteOption: Detach`, or allow it {allowing}",
-                also=((*SPEC, "update"), (*SPEC, "repair")),
+                also=_DECIDING,
             )
 
 
