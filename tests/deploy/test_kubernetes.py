@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -153,3 +154,21 @@ def test_git_sync_can_use_ssh() -> None:
     """The git-sync sidecar runs as the user of its image, because ssh refuses to run as one that is not in /etc/passwd."""
     [sidecar] = [one for one in pod("git-sync")["containers"] if one["name"] == "git-sync"]
     assert (pod("git-sync")["securityContext"] | sidecar["securityContext"])["runAsUser"] == 65533
+
+
+@pytest.mark.slow(seconds=0.4)
+def test_component_mounts_hooks(tmp_path: Path) -> None:
+    """With the component for hooks, the pod has the config file at its default path."""
+    overlay = shutil.copytree(KUBERNETES, tmp_path / "copy") / "overlays" / "configmap"
+    file = overlay / "kustomization.yaml"
+    file.write_text(
+        file.read_text().replace("components:", "components:\n  - ../../components/hooks")
+    )
+    resources = render(overlay)
+    [found] = [one for one in resources if one["kind"] == "StatefulSet"]
+    kubernetes_validate.validate(found, kubernetes_validate.latest_version(), strict=True)
+    spec = found["spec"]["template"]["spec"]
+    mounts = {one["mountPath"]: one["name"] for one in spec["containers"][0]["volumeMounts"]}
+    [volume] = [one for one in spec["volumes"] if one["name"] == mounts["/etc/evenkeel"]]
+    [config] = [one for one in resources if one["metadata"]["name"] == volume["configMap"]["name"]]
+    assert config["data"]["config.yaml"].startswith("hooks:")

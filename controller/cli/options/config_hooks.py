@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 KEY = "hooks"
 MAX_QUIET_SECONDS = 3600
 
+_NAME = re.compile(r"[A-Za-z0-9_-]{1,63}")
+"""What specs accept as the name of a hook."""
+
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _SECTION = re.compile(rf"[\"']?{KEY}?[\"']?\s*:")
 _URL_KEY = re.compile(r"\burl[\"']?\s*:")
@@ -78,6 +81,9 @@ class _FieldError(Exception):
 
 
 def _fields(name: str, table: Node, span: Span) -> tuple[dict[str, Any], list[Problem]]:
+    if not _NAME.fullmatch(name):
+        words = "the name of a hook must have 1 to 63 letters, digits, `-` or `_`"
+        return {}, [Problem(Code.HOOK, words, span)]
     needs = f"hook `{name}` needs `command` or `url`"
     if not isinstance(table, MappingNode):
         example = f"write `{name}: {{command: [/path/to/program]}}`"

@@ -71,7 +71,7 @@ class Dependencies:
     draws the jitter. ``others`` are all fleets, to add up their removals. ``controller`` describes
     this one, and ``descends`` returns whether the revision of a spec is newer than another one.
     ``clock_epoch`` changes when a new time of day is accepted. ``clock`` is that of the cloud, and
-    ``monotonic_clock`` that of this machine; a simulated region may run faster.
+    ``monotonic_clock`` that of this machine; a simulated region may run faster. ``apply`` executes a plan.
     """
 
     provider: Provider
@@ -93,6 +93,7 @@ class Dependencies:
     controller: Controller | None = None
     descends: Callable[[AcceptedSpec, str], Awaitable[bool]] | None = None
     services: Services = NO_SERVICES
+    apply: Callable[..., Awaitable[PassReport]] = apply_plan
 
 
 async def reconcile_fleet(
@@ -221,7 +222,7 @@ async def _plan_and_act(
     if deps.dry_run or frozen or deps.problem() is not None or _superseded(deps, state):
         return planned
     started.append(planned)
-    return await apply_plan(
+    return await deps.apply(
         fleet,
         planned,
         provider,

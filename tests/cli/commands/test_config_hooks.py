@@ -88,3 +88,26 @@ def test_kubernetes_example_is_valid() -> None:
     """The config file of the Kubernetes component defines a hook."""
     config = read_config(ROOT / "deploy/kubernetes/components/hooks/config.yaml", cli)
     assert (config.diagnostics, list(config.hooks)) == ((), ["smoke"])
+
+
+def test_name_that_no_spec_accepts(shell: Shell) -> None:
+    """A hook whose name cannot be written in a spec is an error."""
+    shell.write("c.yaml", "hooks: {my hook: {command: [a]}}\n")
+    assert "1 to 63 letters" in shell.run("--config", "c.yaml", "config", "view").err
+
+
+@pytest.mark.parametrize("words", [("validate",), ("reconcile", "--dry-run"), ("reconcile",)])
+def test_undefined_hooks_are_warnings(shell: Shell, words: tuple[str, ...]) -> None:
+    """Each hook of a drain or a gate that is not defined gets one warning, and the command succeeds."""
+    shell.write("c.yaml", FILE)
+    spec = shell.folder / shell.spec()
+    spec.write_text(
+        f"{spec.read_text()}  drain: {{timeoutMinutes: 5, hooks: [consul, nomad]}}\n"
+        "  update: {steps: [{members: 1, gate: smok}, {members: 2, gate: smok}]}\n"
+    )
+    ran = shell.run("--config", "c.yaml", *words, "specs")
+    assert ran.code == 0, ran.err
+    assert [line.partition(";")[0] for line in ran.err.splitlines() if "hook" in line] == [
+        "evenkeel: warning: fleet web: hook nomad is not defined",
+        "evenkeel: warning: fleet web: hook smok is not defined",
+    ]

@@ -119,6 +119,7 @@ class DaemonSetup:
         dry_run: bool = False,
         controller: Controller | None = None,
         around: Callable[[Provider, DaemonClock], RecordingProvider] | None = None,
+        adjust: Callable[[Dependencies], Dependencies] = lambda deps: deps,
     ) -> None:
         self.region = provider.region
         self.clock = LoopClock(self.region.clock.start)
@@ -144,6 +145,7 @@ class DaemonSetup:
             dry_run=dry_run,
             controller=controller,
         )
+        self.deps = adjust(self.deps)
         self.daemon = Daemon(self.deps, self.gate, self.diary)
         self.stop = asyncio.Event()
         self.clean: bool | None = None

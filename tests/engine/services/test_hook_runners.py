@@ -21,6 +21,7 @@ from controller.core.model.hooks import HookAnswer, HookCall, HookPhase, HookRes
 from controller.engine.services.hook_definition import HookDefinition
 from controller.engine.services.hook_runners import ConfiguredHooks, DoneHooks
 from controller.engine.system.clock import WallClock
+from providers.emulator.certificate import make_certificates
 from providers.simulated.model.clock import VirtualClock
 from tests.engine.reconcile.reconcile_setup import web
 from tests.harness.builders import NOW
@@ -259,6 +260,26 @@ def test_nothing_is_sent_without_the_token(
     requests.clear()
     answer = ask(replace(HookDefinition(url=f"{url}/200", directory=tmp_path), **{setting: "X"}))
     assert (answer.result, answer.message, requests) == (FAILED, message.format(tmp_path), [])
+
+
+def test_certificate_is_checked(tmp_path: Path) -> None:
+    """A server with a private CA gets the request only if the hook names that CA."""
+    paths = []
+
+    class Answers(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            paths.append(self.path)
+            self.send_response_only(200)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    ca_file, context = make_certificates(tmp_path, "127.0.0.1", WallClock().now)
+    with serving(Answers, context) as url:
+        refused = ask(HookDefinition(url=f"{url}/first"))
+        trusted = ask(HookDefinition(url=f"{url}/second", ca_file=str(ca_file)))
+    assert (refused.result, trusted.result, paths) == (FAILED, DONE, ["/second"])
+    assert "its certificate is not trusted" in refused.message
 
 
 @contextmanager
