@@ -15,6 +15,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import lru_cache
 from itertools import groupby
 from typing import TYPE_CHECKING
 
@@ -82,6 +83,7 @@ def member_name(fleet: str, serial: int) -> str:
     return f"{fleet}-{serial:06d}"
 
 
+@lru_cache(maxsize=16384)  # each plan asks several times for each VM
 def serial_of(name: str) -> int | None:
     """Return the serial number in a VM name, or None if the name has another format."""
     found = _NUMBER.search(name)

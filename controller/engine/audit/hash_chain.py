@@ -28,6 +28,10 @@ CHAIN_KEYS = frozenset({"seq", "prev", "hash"})
 MAX_SEQ = 2**53 - 1
 """No trail gets this long, and every JSON reader can still represent the number exactly."""
 
+_ENCODER = json.JSONEncoder(
+    sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False
+)
+
 
 @dataclass(frozen=True, slots=True)
 class Anchor:
@@ -193,7 +197,4 @@ def _range_of(first: int, last: int) -> str:
 
 
 def _canonical(value: object) -> bytes:
-    text = json.dumps(
-        value, sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False
-    )
-    return text.encode()
+    return _ENCODER.encode(value).encode()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 from dataclasses import dataclass
+from functools import cache
 from typing import TYPE_CHECKING
 
 from controller.core.desired.labels import unique_labels
@@ -317,6 +318,7 @@ class Service:
         self.daemon.accept(accepted)
 
 
+@cache
 def version_of_this() -> str:
     """Return the installed version of Evenkeel."""
     from importlib.metadata import version

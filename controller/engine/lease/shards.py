@@ -16,6 +16,7 @@ Each lease costs one renewal every fifteen seconds, about two dollars a month fo
 """
 
 
+@lru_cache(maxsize=4096)
 def shard_of(key: str) -> int:
     """Return the shard of a fleet."""
     return int.from_bytes(_hash(f"fleet {key}")[:8], "big") % SHARDS

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -78,6 +78,7 @@ _INDENT = re.compile(r"^[\s-]*")
 _QUOTED = re.compile(r"`[^`]*`")
 
 
+@lru_cache(maxsize=1024)  # documents repeat their keys
 def is_secret_key(key: str) -> bool:
     """Whether the value of a key must not be displayed."""
     folded = re.sub(r"[^a-z0-9]", "", key.lower())
