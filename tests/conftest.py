@@ -9,6 +9,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from tests.harness.distribution import SLOW_SECONDS, distribute
+from tests.harness.fast_dataclasses import speed_up_dataclasses
+from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
     import pytest
@@ -27,8 +29,11 @@ def pytest_sessionstart() -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Exclude modules and tests from garbage collection: they live until the end."""
+    """Speed up dataclasses, and collect garbage less often. Modules and tests live until the end."""
+    if "PYTEST_XDIST_WORKER" in os.environ and not THOROUGH:
+        speed_up_dataclasses()
     gc.freeze()
+    gc.set_threshold(50_000, 20, 20)
     gc.enable()
 
 
