@@ -25,6 +25,9 @@ param networkResourceGroups array = []
 @description('Allow the deletion of empty scale sets, for fleets that are deleted with `state: Absent`.')
 param deleteScaleSets bool = false
 
+@description('Allow changes of backend pools in networkResourceGroups, for fleets that drain VMs from load balancers there.')
+param drainLoadBalancers bool = false
+
 @description('OIDC issuer of the Kubernetes cluster whose service account uses the identity. Empty: no federation.')
 param oidcIssuer string = ''
 
@@ -83,6 +86,7 @@ module permissions 'permissions.bicep' = {
     resourceGroups: resourceGroups
     networkResourceGroups: networkResourceGroups
     deleteScaleSets: deleteScaleSets
+    drainLoadBalancers: drainLoadBalancers
   }
 }
 

@@ -20,8 +20,12 @@ param networkResourceGroups array = []
 @description('Allow the deletion of empty scale sets, for fleets that are deleted with `state: Absent`.')
 param deleteScaleSets bool = false
 
+@description('Allow changes of backend pools in networkResourceGroups, for fleets that drain VMs from load balancers there.')
+param drainLoadBalancers bool = false
+
 var planGroups = empty(pullRequestPrincipalId) ? [] : union(resourceGroups, networkResourceGroups)
 var endingGroups = deleteScaleSets ? resourceGroups : []
+var drainGroups = drainLoadBalancers ? networkResourceGroups : []
 var readers = empty(pullRequestPrincipalId) ? [principalId] : [principalId, pullRequestPrincipalId]
 
 module operatorRole 'role.bicep' = {
@@ -59,6 +63,13 @@ module endingRole 'role.bicep' = {
   }
 }
 
+module drainRole 'role.bicep' = {
+  name: 'evenkeel-drain-role'
+  params: {
+    role: loadJsonContent('drain-role.json')
+  }
+}
+
 module operatorAssignments 'assignment.bicep' = [for name in resourceGroups: {
   name: 'evenkeel-operator-${uniqueString(name)}'
   scope: resourceGroup(name)
@@ -83,6 +94,15 @@ module endingAssignments 'assignment.bicep' = [for name in endingGroups: {
   params: {
     principalId: principalId
     roleDefinitionId: endingRole.outputs.id
+  }
+}]
+
+module drainAssignments 'assignment.bicep' = [for name in drainGroups: {
+  name: 'evenkeel-drain-${uniqueString(name)}'
+  scope: resourceGroup(name)
+  params: {
+    principalId: principalId
+    roleDefinitionId: drainRole.outputs.id
   }
 }]
 

@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from providers.azure import backend_pools, images
 from providers.azure.catalog import SkuCatalog
 from providers.azure.deletion_results import DeletionResults
 from providers.azure.documents.views import instances_of
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from providers.azure.http.pipeline import ConnectionOptions, Endpoint, Transports
     from providers.base import (
         Catalog,
+        Document,
         Failure,
         Instance,
         InstanceRequest,
@@ -45,6 +47,7 @@ if TYPE_CHECKING:
         ScaleSetRef,
         ScaleSetRequest,
         SweepOperation,
+        TrafficChange,
     )
 
 
@@ -177,6 +180,20 @@ class AzureProvider:
     async def delete_group(self, ref: ScaleSetRef) -> None:
         """Delete the scale set. Raises ``Rejected`` while it has instances."""
         await Writer(self._connection(), ref).delete_group()
+
+    async def traffic(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> Mapping[str, bool]:
+        """Read whether a backend pool may send new connections to each of these instances that is in it."""
+        return await backend_pools.traffic(self._connection(), ref.location, pool, instances)
+
+    async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
+        """Read a backend pool, and set admin states in it if its etag is unchanged."""
+        await backend_pools.change_traffic(self._connection(), ref.location, change)
+
+    async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
+        """Whether instances can be created from an ARM ``imageReference``; None if that cannot be read."""
+        return await images.image_exists(self._connection(), ref, image)
 
     async def close(self) -> None:
         """Close the connection and the credential."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.emulator import control, login
-from providers.emulator.compute import catalog, disks, extensions, power, vm_lists, vms
+from providers.emulator.compute import catalog, disks, extensions, galleries, power, vm_lists, vms
 from providers.emulator.deployments import handlers
 from providers.emulator.deployments.runs import RunningDeployments
 from providers.emulator.http import async_answers
@@ -38,6 +38,7 @@ ROUTES = (
     *members.ROUTES,
     *disks.ROUTES,
     *catalog.ROUTES,
+    *galleries.ROUTES,
     *network_resources.ROUTES,
     *children.ROUTES,
     *operations.ROUTES,

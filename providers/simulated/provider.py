@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypeVar
 
+from providers.errors import ProviderError
 from providers.simulated.model.scenario import Call
 
 if TYPE_CHECKING:
@@ -107,9 +108,12 @@ class SimulatedProvider:
         self._call(Call.TRAFFIC, change.names, lambda: self.region.change_traffic(ref, change))
 
     async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
-        """Whether instances can be created from an ARM ``imageReference``."""
+        """Whether instances can be created from an ARM ``imageReference``; None if the call fails."""
         del ref
-        return self._call(Call.CATALOG, (), lambda: self.region.image_exists(image))
+        try:
+            return self._call(Call.CATALOG, (), lambda: self.region.image_exists(image))
+        except ProviderError:
+            return None
 
     def _call(self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
         before = self.region.world.changes

@@ -89,6 +89,16 @@ def test_controller_gets_no_operator_role_for_networks() -> None:
     assert assigned["planGroups"] == ["planRole"]
 
 
+def test_pools_of_networks_need_consent() -> None:
+    """Backend pools in the resource groups of networks can be changed only with ``drainLoadBalancers``."""
+    text = template("permissions.bicep")
+    assert actions("drain-role") == ["Microsoft.Network/loadBalancers/backendAddressPools/write"]
+    assert "param drainLoadBalancers bool = false" in template("main.bicep")
+    assert "var drainGroups = drainLoadBalancers ? networkResourceGroups : []" in text
+    assert text.count("drainRole.outputs") == 1
+    assert "drainRole.outputs" in block(text, text.index("for name in drainGroups:"))
+
+
 @pytest.mark.parametrize("path", TEMPLATES, ids=lambda path: path.name)
 def test_names_are_unique(path: Path) -> None:
     """Roles have different names in each subscription, and assignments for each principal.

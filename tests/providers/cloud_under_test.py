@@ -5,12 +5,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from providers.base import OrphanKind, OrphanQuery
-from tests.providers.region_setup import SETTLE_SECONDS, VM_WITH_PUBLIC_IP, ZONAL, a_request, run
+from tests.providers.region_setup import (
+    SETTLE_SECONDS,
+    VM_WITH_PUBLIC_IP,
+    ZONAL,
+    a_request,
+    a_vm_document,
+    run,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from providers.base import (
+        Document,
         Instance,
         LockLevel,
         NetworkFacts,
@@ -20,12 +28,15 @@ if TYPE_CHECKING:
         ScaleSet,
         ScaleSetRef,
     )
+    from providers.simulated.region import SimulatedRegion
 
 
 class Cloud(Protocol):
     """A provider under test, and methods that control the cloud behind it."""
 
     ref: ScaleSetRef
+    region: SimulatedRegion
+    """Only for ``LifecycleContract``."""
 
     @property
     def provider(self) -> Provider:
@@ -80,6 +91,13 @@ def create_scale_set(cloud: Cloud, names: Sequence[str] = ()) -> None:
     for name in names:
         run(cloud.provider.create(cloud.ref, a_request(name)))
     cloud.advance(SETTLE_SECONDS)
+
+
+def create_instance(cloud: Cloud, name: str, image: Document | None = None) -> Instance:
+    """Create an instance with an image and in a backend pool, and return it when it is running."""
+    run(cloud.provider.create(cloud.ref, a_request(name, document=a_vm_document(image))))
+    cloud.advance(SETTLE_SECONDS)
+    return list_instances(cloud)[name]
 
 
 def list_instances(cloud: Cloud) -> dict[str, Instance]:

@@ -1,7 +1,7 @@
 """Tests that every provider must pass: the guarantees of ``providers.base``, by number.
 
 To test a provider, subclass ``ProviderContract`` and add a fixture ``cloud``. In a new cloud the scale set
-``cloud.ref`` does not exist.
+``cloud.ref`` does not exist. ``lifecycle_contract`` has the tests for drain, repair and rollouts.
 """
 
 from __future__ import annotations

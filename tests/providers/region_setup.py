@@ -80,6 +80,19 @@ VM_WITH_PUBLIC_IP: Document = {
 GALLERY_IMAGE = f"{REF.resource_group_id}/providers/Microsoft.Compute/galleries/shop/images/web"
 BALANCER = f"{REF.resource_group_id}/providers/Microsoft.Network/loadBalancers/front"
 POOL = f"{BALANCER}/backendAddressPools/web"
+IMAGES: dict[str, Document] = {
+    "marketplace": {
+        "publisher": "Canonical",
+        "offer": "ubuntu",
+        "sku": "server",
+        "version": "latest",
+    },
+    "gallery": {"id": GALLERY_IMAGE},
+    "shared": {"sharedGalleryImageId": "/SharedGalleries/shop-1/Images/web/Versions/latest"},
+    "community": {"communityGalleryImageId": "/CommunityGalleries/shop-2/Images/web"},
+    "managed": {"id": f"{REF.resource_group_id}/providers/Microsoft.Compute/images/web"},
+}
+"""An image of each kind, without an exact version."""
 
 
 def a_vm_document(image: Document | None = None, pool: str = POOL) -> Document:

@@ -13,7 +13,14 @@ import msgspec
 
 from providers.azure.documents.extension_views import ExtensionRow, ExtensionView, extensions_of
 from providers.azure.documents.states import in_utc, provisioning_state
-from providers.azure.documents.vm_model import Hardware, Model, Network, Reference, document_of
+from providers.azure.documents.vm_model import (
+    Hardware,
+    Model,
+    Network,
+    Reference,
+    document_of,
+    image_version_of,
+)
 from providers.base import (
     Failure,
     Health,
@@ -50,6 +57,25 @@ class VmHealth(msgspec.Struct, frozen=True, gc=False):
     status: Status | None = None
 
 
+class MaintenanceStatus(msgspec.Struct, frozen=True, gc=False, rename="camel"):
+    """``maintenanceRedeployStatus``. The pre-maintenance window is the time in which the owner may start it."""
+
+    is_customer_initiated_maintenance_allowed: bool | None = None
+    pre_maintenance_window_end_time: datetime | None = None
+
+
+class PatchInstallation(msgspec.Struct, frozen=True, gc=False):
+    """``lastPatchInstallationSummary``."""
+
+    status: str | None = None
+
+
+class PatchStatus(msgspec.Struct, frozen=True, gc=False, rename="camel"):
+    """``patchStatus``."""
+
+    last_patch_installation_summary: PatchInstallation | None = None
+
+
 class InstanceView(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     """``instanceView``: the runtime state of a VM."""
 
@@ -57,6 +83,8 @@ class InstanceView(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     platform_fault_domain: int | None = None
     vm_health: VmHealth | None = None
     extensions: list[ExtensionView] | None = None
+    maintenance_redeploy_status: MaintenanceStatus | None = None
+    patch_status: PatchStatus | None = None
 
 
 class VmProperties(Model, frozen=True, gc=False, rename="camel"):
@@ -174,7 +202,21 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
         document=document_of(model),
         extensions=extensions_of(vm.name, vm.resources, view.extensions, failures),
         owned_resources=tuple([arm_id for arm_id, option in resources if option == "Delete"]),
+        image_version=image_version_of(model),
+        maintenance_until=_maintenance_until(view.maintenance_redeploy_status),
+        is_patching=_is_patching(view.patch_status),
     )
+
+
+def _maintenance_until(status: MaintenanceStatus | None) -> datetime | None:
+    if status is None or not status.is_customer_initiated_maintenance_allowed:
+        return None
+    return in_utc(status.pre_maintenance_window_end_time)
+
+
+def _is_patching(status: PatchStatus | None) -> bool:
+    last = None if status is None else status.last_patch_installation_summary
+    return last is not None and (last.status or "").lower() == "inprogress"
 
 
 def _priority(text: str | None) -> Priority:

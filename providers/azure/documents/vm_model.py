@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from providers.catalog import parse_image
+
 if TYPE_CHECKING:
     from providers.base import Document, Json
 
@@ -234,6 +236,21 @@ def document_of(model: Model) -> Document:
         None if storage.os_disk is None else _without_id(storage.os_disk),
         tuple([_without_id(disk) for disk in storage.data_disks or ()]),
     )
+
+
+def image_version_of(model: Model) -> str | None:
+    """The exact version of a VM's image: ``exactVersion``, or else the version that was requested."""
+    return _image_version(bytes((model.storage_profile or _NO_STORAGE).image_reference))
+
+
+@lru_cache(maxsize=256)
+def _image_version(raw: bytes) -> str | None:
+    try:
+        reference = msgspec.json.decode(raw, type=dict[str, str | None])
+    except msgspec.MsgspecError:
+        return None
+    image = parse_image(reference)
+    return reference.get("exactVersion") or (None if image is None else image.version)
 
 
 _NO_STORAGE, _NO_SYSTEM, _NO_LINUX, _NO_WINDOWS = Storage(), OsProfile(), Linux(), Windows()

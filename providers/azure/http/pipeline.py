@@ -153,12 +153,14 @@ class Connection:
         *,
         region: str,
         body: Mapping[str, object] | None = None,
+        etag: str | None = None,
     ) -> Answer:
         """Send a request that changes something, once. Raises ``ProviderError`` if it is not accepted.
 
-        For operations that the SDK's compute client does not have.
+        For operations that the SDK's compute client does not have. ``etag`` is sent as ``If-Match``.
         """
-        request = HttpRequest(method, f"{path}?{urlencode(query)}", json=body)
+        headers = {} if etag is None else {"If-Match": etag}
+        request = HttpRequest(method, f"{path}?{urlencode(query)}", json=body, headers=headers)
         with arm_errors(mutation=True, now=lambda: self.clock.now):
             async with asyncio.timeout(CALL_SECONDS):
                 options: dict[str, Any] = {REGION: region}

@@ -50,6 +50,7 @@ _COMPUTE: tuple[tuple[str, re.Pattern[str], Limit], ...] = tuple(
         ("PUT", r"virtualmachines/[^/]+", _PUT_VM),
         # Azure also allows only four per minute for each VM. Extensions are installed one at a time and stay below that.
         ("PUT", r"virtualmachines/[^/]+/extensions/[^/]+", _UPDATE_VM),
+        ("DELETE", r"virtualmachines/[^/]+/extensions/[^/]+", _UPDATE_VM),
         ("DELETE", r"virtualmachines/[^/]+", _DELETE_VM),
         ("POST", r"virtualmachines/[^/]+/deallocate", _DELETE_VM),
         ("POST", r"virtualmachines/.+", _UPDATE_VM),

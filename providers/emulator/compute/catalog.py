@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 
 from providers import regions
 from providers.base import ScaleSetRef
-from providers.emulator.compute.vm_disks import exact_version
+from providers.catalog import Image, ImageKind
+from providers.emulator.compute.galleries import existing_image
 from providers.emulator.http.emulator import GROUP
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.filters import parse_filter
@@ -18,6 +19,7 @@ from providers.emulator.http.routes import Route
 from providers.simulated.model import error_texts
 from providers.simulated.model.offers import sizes_in
 from providers.simulated.model.scenario import Call
+from providers.simulated.world import images
 
 if TYPE_CHECKING:
     from providers.base import Quota, SizeFacts
@@ -86,15 +88,24 @@ def sizes(emulator: Emulator, request: Request) -> Reply:
     return Reply(200, {"value": rows})
 
 
-def image_versions(_emulator: Emulator, request: Request) -> Reply:
-    """List the versions of an image: only the newest one."""
-    version = exact_version(request.params)
-    version_row = {"location": request.params["location"], "name": version}
-    return Reply(200, [version_row | {"id": f"{request.path}/{version}"}], indented=True)
+def image_versions(emulator: Emulator, request: Request) -> Reply:
+    """List the versions of a marketplace image, newest first."""
+    found = images.versions(emulator.region.scenario, _image(request), emulator.now)
+    rows = [
+        {"location": request.params["location"], "name": version, "id": f"{request.path}/{version}"}
+        for version in reversed(found)
+    ]
+    return Reply(200, rows[:1] if request.query.get("$top") == "1" else rows, indented=True)
 
 
-def image_version(_emulator: Emulator, request: Request) -> Reply:
-    """Show a version of an image."""
+def _image(request: Request) -> Image:
+    name = ":".join(request.params[part] for part in ("publisher", "offer", "sku"))
+    return Image(ImageKind.MARKETPLACE, name, request.params.get("version"))
+
+
+def image_version(emulator: Emulator, request: Request) -> Reply:
+    """Show a version of a marketplace image."""
+    existing_image(emulator, _image(request))
     windows = request.params["publisher"].lower().startswith("microsoftwindows")
     return Reply(
         200,

@@ -1,14 +1,15 @@
-"""Power operations, maintenance and eviction of a VM."""
+"""Power operations, maintenance, patches and eviction of a VM."""
 
 from __future__ import annotations
 
 from functools import partial
 from typing import TYPE_CHECKING
 
-from providers.base import PowerOperation, Priority
+from providers.base import InstallPatches, PowerOperation, Priority
+from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.compute.vms import existing, start_operation, start_timed_operation
 from providers.emulator.http.async_answers import accepted
-from providers.emulator.http.errors import ArmError
+from providers.emulator.http.errors import ArmError, required
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
 from providers.simulated.model import locks
@@ -36,6 +37,16 @@ def operate(emulator: Emulator, request: Request, *, operation: PowerOperation) 
         else start_timed_operation(emulator, record, 0.0)
     )
     return accepted(emulator, request, started, status=202)
+
+
+def install_patches(emulator: Emulator, request: Request) -> Reply:
+    """Start to install updates of the guest (202)."""
+    record = existing(emulator, request)
+    if "rebootSetting" not in request.document():
+        raise required("rebootSetting")
+    patches = InstallPatches("Windows" if is_windows(record.document) else "Linux")
+    emulator.region.operate(record.ref, record.name, patches)
+    return accepted(emulator, request, start_operation(emulator, record), status=202)
 
 
 def reapply(emulator: Emulator, request: Request) -> Reply:
@@ -78,6 +89,7 @@ ROUTES = (
         )
         for operation in PowerOperation
     ),
+    Route("POST", f"{_VM}/installPatches", install_patches, ("UpdateVM",), call=Call.OPERATE),
     Route("POST", f"{_VM}/reapply", reapply, ("UpdateVM",), call=Call.OPERATE),
     Route("POST", f"{_VM}/simulateEviction", simulate_eviction, ("DeleteVM",), call=Call.OPERATE),
 )

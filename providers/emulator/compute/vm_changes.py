@@ -10,6 +10,7 @@ from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.vm_disks import storage_profile
 from providers.emulator.http.errors import property_fixed
 from providers.emulator.http.ids import same_location
+from providers.simulated.actions.operations import with_user_data
 from providers.simulated.model import error_texts, locks, scale_sets
 from providers.simulated.model.capacity import not_offered
 from providers.simulated.model.documents import copy_document
@@ -49,6 +50,9 @@ def updated_vm(
     if record.life.phase is Phase.DELETING:
         raise error_texts.marked_for_deletion("Update VM", record.name)
     _check_fixed(record, wanted)
+    before, user_data = record, wanted.document.get("userData")
+    if user_data is not None and user_data != record.document.get("userData", ""):
+        record = with_user_data(world, record, str(user_data))
     document = _document(record, wanted)
     tags = dict(record.tags if wanted.tags is None else wanted.tags)
     scale_sets.check_tags(tags)
@@ -57,7 +61,7 @@ def updated_vm(
         ids = tuple(mapping_in(wanted.identity, "userAssignedIdentities"))
     size = _size(emulator, record, wanted)
     newer = replace(record, document=document, tags=tags, identity_ids=ids, size=size)
-    if newer == record:
+    if newer == before:
         return None
     if record.life.phase in TRANSITIONS:
         raise error_texts.another_operation("Update VM", record.name)
@@ -116,6 +120,7 @@ def _size(emulator: Emulator, record: InstanceRecord, wanted: WantedVm) -> str:
 
 def _document(record: InstanceRecord, wanted: WantedVm) -> dict[str, object]:
     document = copy_document(wanted.document)
+    document.pop("userData", None)
     profile = document.get("osProfile")
     if isinstance(profile, dict):
         for secret in _SECRETS:

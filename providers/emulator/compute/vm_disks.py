@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from hashlib import blake2b
 from typing import TYPE_CHECKING
 
+from providers.catalog import ImageKind
 from providers.documents import mapping_in, mappings_in
 from providers.simulated.model.documents import copy_document
 from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world import images
 from providers.simulated.world.resources import is_nic
 from providers.sizes import size_facts
 
@@ -35,7 +36,7 @@ def storage_profile(record: InstanceRecord) -> dict[str, object]:
     storage = mapping_in(record.document, "storageProfile")
     profile: dict[str, object] = {}
     if "imageReference" in storage:
-        profile["imageReference"] = image_reference(mapping_in(storage, "imageReference"))
+        profile["imageReference"] = _image_reference(record)
     disks = [part.id for part in record.resources if not is_nic(part.id)]
     is_created = record.life.phase is not Phase.CREATING
     windows = is_windows(record.document)
@@ -95,23 +96,15 @@ def _disk(
     return disk
 
 
-def image_reference(reference: Mapping[str, object]) -> dict[str, object]:
-    """An image reference as Azure shows it, with the version that ``latest`` means."""
-    result = copy_document(reference)
-    if "publisher" in result:
-        version = str(result.get("version", "latest"))
-        result["exactVersion"] = exact_version(result) if version == "latest" else version
+def _image_reference(record: InstanceRecord) -> dict[str, object]:
+    """The image reference as Azure shows it, with the version that the VM was created from."""
+    result = copy_document(
+        mapping_in(mapping_in(record.document, "storageProfile"), "imageReference")
+    )
+    image = images.image_of(record.document)
+    if image is not None and image.kind is not ImageKind.MANAGED:
+        # VMs in older state files have no version.
+        result["exactVersion"] = (
+            record.image_version or image.version or images.first_version(image)
+        )
     return result
-
-
-def exact_version(image: Mapping[str, object]) -> str:
-    """The newest version of an image. It is invented, but always the same for the same image."""
-    seed = f"{image.get('publisher')}:{image.get('offer')}:{image.get('sku')}".lower()
-    day = int(blake2b(seed.encode(), digest_size=2).hexdigest(), 16) % 28 + 1
-    found = [
-        part
-        for part in str(image.get("sku", "")).replace("_", "-").split("-")
-        if part[:2].isdigit()
-    ]
-    major = found[0].rstrip("lts").strip(".") if found else "1.0"
-    return f"{major}.202610{day:02d}0"

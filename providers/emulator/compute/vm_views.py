@@ -9,7 +9,8 @@ from providers.documents import mapping_in
 from providers.emulator.compute.vm_bodies import KIND, provisioning_state, vm_id_of
 from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.http.messages import timestamp
-from providers.simulated.world import extensions, instances
+from providers.simulated.model.lifecycle import INSTALL_PATCHES
+from providers.simulated.world import extensions, instances, maintenance
 from providers.simulated.world.resources import is_nic
 
 if TYPE_CHECKING:
@@ -54,8 +55,36 @@ def instance_view(emulator: Emulator, record: InstanceRecord) -> dict[str, objec
         code, level, text = _HEALTH[instance.health]
         status = {"code": f"HealthState/{code}", "level": level, "displayStatus": text, "time": now}
         view["vmHealth"] = {"status": status}
+    view |= _maintenance(emulator, record) | _patches(emulator, record, instance)
     view["statuses"] = statuses(emulator, record, instance)
     return view
+
+
+def _maintenance(emulator: Emulator, record: InstanceRecord) -> dict[str, object]:
+    offer, clock = (
+        maintenance.offer(record, emulator.region.scenario, emulator.now),
+        emulator.region.clock,
+    )
+    if offer is None:
+        return {}
+    status = {
+        "isCustomerInitiatedMaintenanceAllowed": True,
+        "preMaintenanceWindowStartTime": timestamp(clock.at(offer.at)),
+        "preMaintenanceWindowEndTime": timestamp(clock.at(offer.at + offer.duration)),
+        "lastOperationResultCode": "None",
+    }
+    return {"maintenanceRedeployStatus": status}
+
+
+def _patches(emulator: Emulator, record: InstanceRecord, instance: Instance) -> dict[str, object]:
+    starts = [one.at for one in record.operations if one.operation == INSTALL_PATCHES]
+    if not starts:
+        return {}
+    summary = {
+        "status": "InProgress" if instance.is_patching else "Succeeded",
+        "startTime": timestamp(emulator.region.clock.at(starts[-1])),
+    }
+    return {"patchStatus": {"lastPatchInstallationSummary": summary}}
 
 
 def statuses(

@@ -11,6 +11,7 @@ from providers.emulator.http.ids import check_group
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
 from providers.emulator.network.addresses import use_of
+from providers.emulator.network.admin_states import POOLS, set_states
 from providers.emulator.network.documents import child_to_store
 from providers.emulator.network.operations import start_operation
 from providers.emulator.network.references import resolve_references
@@ -19,6 +20,7 @@ from providers.emulator.network.types import KINDS, NAMESPACE, NETWORKS, NICS, C
 from providers.emulator.network.usage import check_unused
 from providers.emulator.network.views import view
 from providers.simulated.model import locks
+from providers.simulated.model.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -39,6 +41,9 @@ def put(kind: Kind, child: Child, emulator: Emulator, request: Request) -> Reply
     others = [entry if _is(other, request) else other for other in before]
     newer = _with(parent, child, [*others, entry] if is_new else others)
     resolve_references(emulator, newer, str(parent["location"]))
+    pool = _shown(emulator, child, request, parent) if child.name == POOLS else None
+    if pool is not None:
+        set_states(emulator, request, pool)
     stored = store(emulator, kind, newer)
     headers = _start_operation(emulator, request, child_id, parent, seconds=kind.seconds)
     body_shown = _shown(emulator, child, request, stored)
@@ -163,7 +168,12 @@ def _routes(kind: Kind, child: Child) -> tuple[Route, ...]:
         return reads
     return (
         *reads,
-        Route("PUT", one, partial(put, kind, child)),
+        Route(
+            "PUT",
+            one,
+            partial(put, kind, child),
+            call=Call.TRAFFIC if child.name == POOLS else None,
+        ),
         Route("DELETE", one, partial(delete, kind, child)),
     )
 

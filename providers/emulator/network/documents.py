@@ -35,6 +35,7 @@ _SHOWN_ONLY = frozenset(
         "ipAddress",
     }
 )
+ADDRESSES = "loadBalancerBackendAddresses"
 _TOP_LEVEL = ("zones", "identity", "extendedLocation", "kind")
 
 
@@ -100,6 +101,14 @@ def child_to_store(collection: str, entry: Mapping[str, object]) -> dict[str, ob
         for key, value in _without_nulls(mapping_in(entry, "properties")).items()
         if key not in _SHOWN_ONLY
     }
+    if ADDRESSES in properties:
+        # The addresses of NICs follow from the NICs.
+        own = {"ipAddress", "loadBalancerFrontendIPConfiguration"}
+        properties[ADDRESSES] = [
+            one
+            for one in mappings_in(properties, ADDRESSES)
+            if own & mapping_in(one, "properties").keys()
+        ]
     others = {key: copy_json(entry[key]) for key in ("zones",) if entry.get(key) is not None}
     return {"name": name, **others, "properties": properties}
 

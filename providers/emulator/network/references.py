@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.routes import segments
-from providers.emulator.network.types import GATEWAYS, KINDS, NAMESPACE, Kind
+from providers.emulator.network.types import BALANCERS, GATEWAYS, KINDS, NAMESPACE, Kind
 from providers.simulated.model.documents import references
 
 if TYPE_CHECKING:
@@ -142,11 +142,30 @@ def _create(
             child_properties.pop("natGateway", None)
         entry = {"name": name, "properties": child_properties}
         properties[collection] = [*entries, entry]
+        if collection == "backendAddressPools" and kind is BALANCERS:
+            _add_probed_rule(properties, parent_id, name)
         document = {**document, "properties": properties}
     emulator.documents.put(parent_id, document)
     # In a strict region, only listed resources are created, not those that they refer to.
     if not emulator.region.scenario.strict:
         create_missing(emulator, list(references(document["properties"])), location)
+
+
+def _add_probed_rule(properties: dict[str, object], balancer: str, pool: str) -> None:
+    """As in the simulated region, a pool that was not created over ARM gets traffic and has a health probe."""
+    name, rules = f"{pool}-tcp", mappings_in(properties, "loadBalancingRules")
+    port = 80 + len(rules)
+    rule = {
+        "protocol": "Tcp",
+        "frontendPort": port,
+        "backendPort": port,
+        "disableOutboundSnat": True,
+        "backendAddressPool": {"id": f"{balancer}/backendAddressPools/{pool}"},
+        "probe": {"id": f"{balancer}/probes/{name}"},
+    }
+    probe = {"name": name, "properties": {"protocol": "Tcp", "port": port}}
+    properties["probes"] = [*mappings_in(properties, "probes"), probe]
+    properties["loadBalancingRules"] = [*rules, {"name": name, "properties": rule}]
 
 
 def _first_properties(kind: Kind, *, is_listed: bool) -> dict[str, object]:

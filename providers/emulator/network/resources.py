@@ -15,6 +15,7 @@ from providers.emulator.http.paging import paged
 from providers.emulator.http.preconditions import check_preconditions
 from providers.emulator.http.routes import Route
 from providers.emulator.network.addresses import check_free_address, release_public
+from providers.emulator.network.admin_states import check_readable
 from providers.emulator.network.documents import document_to_store, etag_of
 from providers.emulator.network.nics import delete_nic, is_ipv6, private_addresses, subnet_of
 from providers.emulator.network.operations import start_operation
@@ -93,7 +94,9 @@ def store(emulator: Emulator, kind: Kind, document: Mapping[str, object]) -> dic
 
 def get(kind: Kind, emulator: Emulator, request: Request) -> Reply:
     """Show a resource with the references to it."""
-    return Reply(200, view(emulator, existing(kind, emulator, request)), indented=True)
+    document = existing(kind, emulator, request)
+    check_readable(emulator, document)
+    return Reply(200, view(emulator, document), indented=True)
 
 
 def patch(kind: Kind, emulator: Emulator, request: Request) -> Reply:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mappings_in
 from providers.emulator.network.addresses import public_address
+from providers.emulator.network.admin_states import add_addresses
 from providers.emulator.network.documents import guid, shown
 from providers.emulator.network.nics import private_addresses
 from providers.emulator.network.types import (
@@ -80,6 +81,7 @@ def _balancer(
     emulator: Emulator, _document: Mapping[str, object], properties: dict[str, object]
 ) -> None:
     _add_users(emulator, properties, "backendAddressPools", "backendIPConfigurations")
+    add_addresses(emulator, properties)
 
 
 def _add_users(

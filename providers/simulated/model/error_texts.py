@@ -237,10 +237,15 @@ def another_operation(operation: str, instance: str) -> Conflict:
 
 
 def not_in_state(operation: str, instance: str, power_state: str) -> Conflict:
-    """The power state of the VM does not allow the operation (own text)."""
+    """The power state of the VM does not allow the operation (own text, unless it is deallocated)."""
+    state = (
+        "the VM is either deallocated or marked to be deallocated"
+        if power_state == "deallocated"
+        else f"it is {power_state}"
+    )
     return Conflict(
         "OperationNotAllowed",
-        f"Operation '{operation}' is not allowed on VM '{instance}' since it is {power_state}.",
+        f"Operation '{operation}' is not allowed on VM '{instance}' since {state}.",
     )
 
 

@@ -81,9 +81,10 @@ def change_traffic(world: World, ref: ScaleSetRef, change: TrafficChange) -> Non
         raise pool_without_probe(change.pool)
     if changed:
         check_write(world, change.pool)
-    for record in world.vms.members(ref):
-        if record.name in changed:
-            set_down(world, record, change.pool, is_down=not changed[record.name])
+    for name, is_allowed in changed.items():
+        record = world.vms.member(ref, name)
+        if record is not None:
+            set_down(world, record, change.pool, is_down=not is_allowed)
 
 
 def set_down(world: World, record: InstanceRecord, pool: str, *, is_down: bool) -> None:

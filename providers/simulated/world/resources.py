@@ -152,7 +152,8 @@ def check_references(ref: ScaleSetRef, request: InstanceRequest, world: World) -
     existing = listed | subnets.keys() | world.documents.keys()
     wanted = [*references(request.document), *request.identity_ids]
     for reference in wanted:
-        if reference.lower() not in existing:
+        # The versions of a listed gallery image exist, too.
+        if existing.isdisjoint({reference.lower(), reference.lower().partition("/versions/")[0]}):
             raise error_texts.reference_missing(reference, ref.instance_id(request.name))
     if not _has_way_out(request, _behind(wanted, world), subnets):
         raise error_texts.no_outbound()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -13,6 +13,7 @@ import pytest
 
 from controller.core.report.conditions import conditions_after
 from controller.core.report.status import ConditionStatus
+from controller.core.report.step_reasons import StepReason
 from controller.engine.audit.hash_chain import check_chain
 from controller.engine.audit.recorded_provider import AuditContext, context_of, with_audit
 from controller.engine.audit.trail import Trail
@@ -20,9 +21,19 @@ from controller.engine.audit.trail_files import read_lines
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.reconcile.pass_report import PassReport, Verdict
 from controller.engine.reconcile.reconciler import ProviderWrapper, run_pass
-from providers.base import InstallExtension, ScaleSetRef, SingleDelete, TagChange
+from providers.base import (
+    InstallExtension,
+    InstallPatches,
+    PowerOperation,
+    RemoveExtension,
+    ScaleSetRef,
+    SetUserData,
+    SingleDelete,
+    TagChange,
+    TrafficChange,
+)
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError, Rejected
-from providers.middleware import Call, Change
+from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
 from tests.engine.audit.trails import a_trail, bodies
 from tests.engine.reconcile.reconcile_setup import (
@@ -35,6 +46,7 @@ from tests.engine.reconcile.reconcile_setup import (
 )
 from tests.harness.builders import NOW, REF
 from tests.harness.crash import CrashingProvider
+from tests.providers.region_setup import POOL
 
 T = TypeVar("T")
 
@@ -205,3 +217,42 @@ def test_requests_are_recorded_without_secrets(tmp_path: Path) -> None:
         ("delete", {"batch": False}),
     ]
     assert "hush" not in json.dumps(records)
+
+
+def test_lifecycle_changes_are_recorded(tmp_path: Path) -> None:
+    """Traffic changes and operations are recorded with their VMs and reasons, and without user data."""
+    provider = converged_provider(web(2))
+    trail = a_trail(tmp_path / "audit.jsonl")
+    first, second = "web-000001", "web-000002"
+    reasons = {
+        ("traffic", first): StepReason("Drain", "it is replaced"),
+        ("operate", first): StepReason("Repair", "it is unhealthy"),
+    }
+    audited_provider = with_audit(provider, trail, replace(CONTEXT, reasons=reasons), trail.now)
+    assert isinstance(audited_provider, Middleware)
+
+    async def story() -> None:
+        await audited_provider.change_traffic(REF, TrafficChange(POOL, {first: ()}, {second: ()}))
+        for operation in (
+            SetUserData("hush"),
+            RemoveExtension("agent"),
+            InstallPatches("Linux"),
+            PowerOperation.REIMAGE,
+        ):
+            await audited_provider.operate(REF, first, operation)
+            provider.region.clock.advance(300)
+
+    run(story())
+    trail.close()
+    records: list[dict[str, Any]] = [one for one in bodies(trail.path) if one["kind"] == "intent"]
+    assert [(one["call"], one["request"]) for one in records] == [
+        ("traffic", {"pool": POOL, "stop": [first], "restore": [second]}),
+        ("operate", {"operation": "setUserData"}),
+        ("operate", {"operation": "removeExtension", "extension": "agent"}),
+        ("operate", {"operation": "installPatches", "os": "Linux"}),
+        ("operate", {"operation": "reimage"}),
+    ]
+    assert records[0]["targets"] == [first, second]
+    found = [cause["reason"] for one in records for cause in one["because"]]
+    assert found == ["Drain", "Unplanned", *["Repair"] * 4]
+    assert "hush" not in trail.path.read_text()

@@ -6,9 +6,10 @@ import pytest
 
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.contract import ProviderContract
+from tests.providers.lifecycle_contract import LifecycleContract
 
 
-class TestAzureAdapter(ProviderContract):
+class TestAzureAdapter(ProviderContract, LifecycleContract):
     """The provider contract over ARM."""
 
     @pytest.fixture

@@ -77,6 +77,12 @@ ERRORS: list[tuple[int, str, str, type[ProviderError]]] = [
     (409, "OperationNotAllowed", MARKED_FOR_DELETION, Conflict),
     (409, "OperationNotAllowed", ATTACHED, Conflict),
     (409, "OperationNotAllowed", "... since another operation is in progress.", Conflict),
+    (
+        409,
+        "OperationNotAllowed",
+        "... the VM is either deallocated or marked to be deallocated.",
+        Conflict,
+    ),
     (409, "OperationNotAllowed", NOT_RUNNING, Conflict),
     (409, "OperationNotAllowed", "There is no ongoing Rolling Upgrade to cancel.", Rejected),
     (409, "OperationNotAllowed", FORCE_DELETE, Rejected),

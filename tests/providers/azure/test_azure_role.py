@@ -11,15 +11,21 @@ import pytest
 
 from providers.base import (
     InstallExtension,
+    InstallPatches,
     NetworkQuestion,
     OrphanQuery,
     PowerOperation,
+    RemoveExtension,
+    SetUserData,
     SingleDelete,
     TagChange,
+    TrafficChange,
 )
+from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, SentRequest, azure_setup
 from tests.providers.azure.arm_documents import a_vm, an_instance_view, arm_with
-from tests.providers.region_setup import REF, SUBSCRIPTION, ZONAL, a_request, run
+from tests.providers.cloud_under_test import create_instance, create_scale_set
+from tests.providers.region_setup import IMAGES, POOL, REF, SUBSCRIPTION, ZONAL, a_request, run
 
 ROLE = Path(__file__).parents[3] / "deploy" / "azure" / "role.json"
 NETWORK = f"{REF.resource_group_id}/providers/Microsoft.Network"
@@ -34,9 +40,6 @@ IMPLIED_ACTIONS = {
     "Microsoft.Compute/capacityReservationGroups/deploy/action": "a VM in a capacity reservation",
     "Microsoft.Compute/disks/write": "the OS disk and data disks of a VM",
     "Microsoft.Compute/diskEncryptionSets/read": "disks under a key of the customer's",
-    "Microsoft.Compute/galleries/images/read": "an image of a gallery",
-    "Microsoft.Compute/galleries/images/versions/read": "an image of a gallery",
-    "Microsoft.Compute/images/read": "a managed image",
     "Microsoft.Compute/proximityPlacementGroups/write": "a VM in a placement group",
     "Microsoft.KeyVault/vaults/deploy/action": "an extension with settings from a key vault",
     "Microsoft.ManagedIdentity/userAssignedIdentities/assign/action": "a VM with an identity",
@@ -85,7 +88,10 @@ def all_requests() -> list[SentRequest]:
         SingleDelete(),
         TagChange({"a": "b"}),
         InstallExtension("agent", {}),
-        *(one for one in PowerOperation if one not in {"reimage", "performMaintenance"}),
+        RemoveExtension("agent"),
+        SetUserData(""),
+        InstallPatches("Linux"),
+        *PowerOperation,
     ]
     calls = [
         provider.put_group(REF, ZONAL, etag=None),
@@ -107,7 +113,22 @@ def all_requests() -> list[SentRequest]:
         run(call)
     empty = azure_setup(_accept_all(arm_with()))
     run(empty.provider.delete_group(REF))
-    return [*setup.transport.sent, *empty.transport.sent]
+    return [*setup.transport.sent, *empty.transport.sent, *_pool_and_image_requests()]
+
+
+def _pool_and_image_requests() -> list[SentRequest]:
+    cloud = EmulatedCloud()
+    create_scale_set(cloud)
+    instance = create_instance(cloud, "web-000001")
+    cloud.transport.sent.clear()
+    run(
+        cloud.provider.change_traffic(
+            REF, TrafficChange(POOL, {instance.name: instance.resources}, {})
+        )
+    )
+    for image in IMAGES.values():
+        run(cloud.provider.image_exists(REF, image))
+    return cloud.transport.sent
 
 
 def _network() -> NetworkQuestion:

@@ -7,6 +7,7 @@ import pytest
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.fakes.region_controls import RegionControls
 from tests.providers.contract import ProviderContract
+from tests.providers.lifecycle_contract import LifecycleContract
 from tests.providers.region_setup import an_empty_region
 
 
@@ -18,7 +19,7 @@ class SimulatedCloud(RegionControls):
         self.provider = SimulatedProvider(self.region)
 
 
-class TestSimulatedRegion(ProviderContract):
+class TestSimulatedRegion(ProviderContract, LifecycleContract):
     """The provider contract in memory."""
 
     @pytest.fixture

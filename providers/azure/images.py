@@ -1,0 +1,103 @@
+"""Whether VMs can be created from an image: of the marketplace, of a gallery of any kind, or a managed image."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
+
+import msgspec
+
+from providers.azure.documents.views import decode
+from providers.azure.paging import read_list
+from providers.azure.reading import COMPUTE_API
+from providers.catalog import ImageKind, parse_image
+from providers.documents import mapping_in, mappings_in
+from providers.errors import NotFound, ProviderError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from providers.azure.http.pipeline import Connection
+    from providers.base import Document, ScaleSetRef
+    from providers.catalog import Image
+
+GALLERY_API = "2023-07-03"
+
+_PUBLIC_ID = re.compile(r"/(?:shared|community)galleries/([^/]+)/images/([^/]+)", re.IGNORECASE)
+_COLLECTIONS = {
+    ImageKind.SHARED_GALLERY: "sharedGalleries",
+    ImageKind.COMMUNITY_GALLERY: "communityGalleries",
+}
+_UNKNOWN_PATH = frozenset({"InvalidResourceType", "InvalidResourceNamespace"})
+"""Codes of a 404 that is about the request, not about the image."""
+
+
+class _Page(msgspec.Struct, frozen=True, rename="camel"):
+    value: list[dict[str, Any]]
+    next_link: str | None = None
+
+
+async def image_exists(
+    connection: Connection, ref: ScaleSetRef, reference: Document
+) -> bool | None:
+    """Whether an ``imageReference`` can be used in the scale set's region; None if that cannot be read."""
+    image = parse_image(reference)
+    path = None if image is None else _path(ref, image)
+    if image is None or path is None:
+        return None
+    try:
+        return await _exists(connection, ref.location, image, path)
+    except NotFound as error:
+        return None if error.code in _UNKNOWN_PATH else False
+    except ProviderError:
+        return None
+
+
+async def _exists(connection: Connection, region: str, image: Image, path: str) -> bool:
+    is_gallery = image.kind not in {ImageKind.MARKETPLACE, ImageKind.MANAGED}
+    query = {"api-version": GALLERY_API if is_gallery else COMPUTE_API}
+    if image.kind is ImageKind.MANAGED or image.version is not None:
+        version = "" if image.version is None else f"/versions/{quote(image.version, safe='')}"
+        answer = await connection.get(f"{path}{version}", query, region=region)
+        return _is_usable(decode(answer.body, dict[str, Any]), region)
+    if not is_gallery:
+        answer = await connection.get(f"{path}/versions", {**query, "$top": "1"}, region=region)
+        return bool(decode(answer.body, list[dict[str, Any]]))
+    # A missing list could also be an incomplete one, so the image itself is read first.
+    await connection.get(path, query, region=region)
+    name = f"the versions of {image.name}"
+    rows = await read_list(connection, f"{path}/versions", query, _Page, region=region, name=name)
+    return any(_is_usable(row, region) and not _is_excluded_from_latest(row) for row in rows)
+
+
+def _path(ref: ScaleSetRef, image: Image) -> str | None:
+    """The path of an image without its version; None if its name has no valid form."""
+    base = f"/subscriptions/{ref.subscription}/providers/Microsoft.Compute/locations/{ref.location}"
+    if image.kind is ImageKind.MARKETPLACE:
+        publisher, offer, sku = (quote(part, safe="") for part in image.name.split(":", 2))
+        return f"{base}/publishers/{publisher}/artifacttypes/vmimage/offers/{offer}/skus/{sku}"
+    if image.kind not in _COLLECTIONS:
+        return quote(image.name) if image.name.lower().startswith("/subscriptions/") else None
+    found = _PUBLIC_ID.fullmatch(image.name)
+    if found is None:
+        return None
+    return f"{base}/{_COLLECTIONS[image.kind]}/{quote(found[1])}/images/{quote(found[2])}"
+
+
+def _is_usable(version: Mapping[str, Any], region: str) -> bool:
+    properties = mapping_in(version, "properties")
+    targets = mappings_in(mapping_in(properties, "publishingProfile"), "targetRegions")
+    # Galleries show the display names of regions, such as "West Europe".
+    regions = {str(one.get("name")).replace(" ", "").lower() for one in targets}
+    return (
+        properties.get("provisioningState") != "Deleting"
+        and mapping_in(properties, "imageDeprecationStatus").get("imageState") != "Deprecated"
+        and (not regions or region.replace(" ", "").lower() in regions)
+    )
+
+
+def _is_excluded_from_latest(version: Mapping[str, Any]) -> bool:
+    properties = mapping_in(version, "properties")
+    profile = mapping_in(properties, "publishingProfile") or properties
+    return bool(profile.get("excludeFromLatest"))
