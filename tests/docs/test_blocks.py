@@ -168,6 +168,7 @@ def test_emulator_page_is_true(tmp_path: Path) -> None:
     assert (ran.stdout, ran.returncode) == ("web Succeeded\n", 0), ran.stderr
 
 
-def test_only_one_page_has_programs() -> None:
-    """Only the page about the emulator has programs; one on another page needs its own test."""
-    assert [one.page for one in (*those("json"), *those("python"))] == ["docs/emulator.md"] * 2
+def test_pages_with_programs() -> None:
+    """Only the pages about the emulator and hooks have programs; one on another page needs its own test."""
+    pages = [one.page for one in (*those("json"), *those("python"))]
+    assert pages == ["docs/emulator.md", "docs/emulator.md", "docs/hooks.md"]
