@@ -8,7 +8,7 @@ import signal
 from functools import partial
 from typing import TYPE_CHECKING
 
-from tests.harness.distribution import SLOW_SECONDS, distribute
+from tests.harness.distribution import SLOW_SECONDS, Cost, distribute
 from tests.harness.fast_dataclasses import speed_up_dataclasses
 from tests.harness.thorough import THOROUGH
 
@@ -41,13 +41,15 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Order the tests so that each of several workers begins with long ones."""
     workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
     if workers > 1:
-        items[:] = [items[at] for at in distribute([seconds_of(one) for one in items], workers)]
+        items[:] = [items[at] for at in distribute([cost_of(one) for one in items], workers)]
 
 
-def seconds_of(item: pytest.Item) -> float:
-    """Return the duration of a slow test in seconds, 0 for any other."""
-    mark = item.get_closest_marker("slow")
-    return 0.0 if mark is None else float(mark.kwargs.get("seconds", SLOW_SECONDS))
+def cost_of(item: pytest.Item) -> Cost:
+    """Return what the mark ``slow`` says about a test."""
+    mark, file = item.get_closest_marker("slow"), item.nodeid.partition("::")[0]
+    if mark is None:
+        return Cost(0.0, file)
+    return Cost(mark.kwargs.get("seconds", SLOW_SECONDS), file, mark.kwargs.get("waits", False))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

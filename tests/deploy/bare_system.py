@@ -17,7 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from tests.harness.fakes.daemon_process import EVENKEEL, Process
+from tests.harness.fakes.daemon_process import Process
+from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:
@@ -116,7 +117,7 @@ def started(
 ) -> Iterator[Process]:
     """Run Evenkeel with only these variables and arguments, as a service manager or a container does."""
     running = subprocess.Popen(  # noqa: S603 -- our own program
-        [*EVENKEEL, *arguments],
+        [*preloaded(), *arguments],
         cwd=directory,
         env={**environment, "PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT)},
         stdout=subprocess.PIPE if arguments[0] == "emulator" else subprocess.DEVNULL,

@@ -21,7 +21,7 @@ from tests.deploy.bare_system import (
 )
 from tests.deploy.kustomize import render
 from tests.harness.fakes.azurite import ACCOUNT, KEY, running_azurite
-from tests.harness.fakes.daemon_process import preloaded
+from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:

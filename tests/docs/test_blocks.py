@@ -24,7 +24,7 @@ from tests.docs.commands import lines_of, mistakes
 from tests.docs.pages import DOCS, PAGES, ROOT, Block, blocks, name_of
 from tests.docs.test_quickstart import PASTED
 from tests.docs.transcripts import PRINTS, RUNS, environment
-from tests.harness.fakes.daemon_process import EVENKEEL
+from tests.harness.preloaded_program import preloaded
 
 ALL = [block for page in PAGES for block in blocks(page)]
 RUN_ELSEWHERE = {RUNS, PRINTS, PASTED}
@@ -144,7 +144,7 @@ def test_emulator_page_is_true(tmp_path: Path) -> None:
     script.write_text(program.text)
     words = ["emulator", "--port", "0", "--state", "none", "--speed", "10"]
     running = subprocess.Popen(  # noqa: S603 -- our own program
-        [*EVENKEEL, *words],
+        [*preloaded(), *words],
         cwd=tmp_path,
         env=environment(tmp_path),
         stdout=subprocess.PIPE,

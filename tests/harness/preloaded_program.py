@@ -13,7 +13,7 @@ import functools
 import gc
 import importlib
 import io
-import json
+import marshal
 import os
 import signal
 import socket
@@ -31,15 +31,19 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 IMPORTED = (
-    "controller.cli.main",
+    "controller.cli.apply_config",
     "controller.cli.change.reconcile_fleets",
     "controller.cli.change.run_daemon",
     "controller.cli.inspect.print_items",
     "controller.cli.inspect.removed_specs",
+    "controller.cli.inspect.wait_for_fleets",
+    "controller.cli.simulation.run_simulation",
     "controller.sources.watch",
     "providers.azure.http.identity",
     "providers.azure.leases",
     "providers.azure.provider",
+    "providers.emulator.certificate",
+    "providers.emulator.deployments.handlers",
     "providers.emulator.server",
     "providers.simulated.real_time_provider",
     "providers.simulated.provider",
@@ -48,26 +52,27 @@ IMPORTED = (
 INSTALLED = Path(sys.executable).parent
 
 CLIENT = """#!{python} -IS
-import json, os, signal, socket, sys
+import _signal, _socket, marshal, posix, sys  # os, json, signal and socket would take four times as long
 
-DEFAULTS = {{"PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE"}}
-env = dict(os.environ)
-locale = env.get("LC_ALL") or env.get("LC_CTYPE") or env.get("LANG")
-if env.get("PYTHONPATH") == {root!r}:
-    DEFAULTS.add("PYTHONPATH")
-if locale != "C.UTF-8" or any(name.startswith("PYTHON") for name in env.keys() - DEFAULTS):
-    os.execv({program!r}, [{program!r}, *sys.argv[1:]])  # this locale or option takes effect at the start only
-server = socket.socket(socket.AF_UNIX)
+DEFAULTS = {{b"PYTHONUNBUFFERED", b"PYTHONDONTWRITEBYTECODE"}}
+env = posix.environ
+locale = env.get(b"LC_ALL") or env.get(b"LC_CTYPE") or env.get(b"LANG") or b"C.UTF-8"
+if env.get(b"PYTHONPATH") == {root!r}:
+    DEFAULTS.add(b"PYTHONPATH")
+if locale != b"C.UTF-8" or any(name.startswith(b"PYTHON") for name in env.keys() - DEFAULTS):
+    posix.execv({program!r}, [{program!r}, *sys.argv[1:]])  # this locale or option takes effect at the start only
+server = _socket.socket(_socket.AF_UNIX)
 server.connect({address!r})
-request = json.dumps([sys.argv[1:], os.getcwd(), env]).encode()
-socket.send_fds(server, [len(request).to_bytes(4, "big")], [0, 1, 2])
+request = marshal.dumps([sys.argv[1:], posix.getcwd(), env])
+files = b"".join(number.to_bytes(4, sys.byteorder) for number in (0, 1, 2))
+server.sendmsg([len(request).to_bytes(4, "big")], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, files)])
 server.sendall(request)
-answers = server.makefile()
+answers = open(server.fileno(), "rb")
 process = int(answers.readline())
-for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1):
-    signal.signal(number, lambda number, frame: os.kill(process, number))
+for number in (_signal.SIGTERM, _signal.SIGINT, _signal.SIGHUP, _signal.SIGUSR1):
+    _signal.signal(number, lambda number, frame: posix.kill(process, number))
 server.send(b"!")  # signals can be sent from now on
-os._exit(int(answers.readline() or 137))
+posix._exit(int(answers.readline() or 137))
 """
 
 
@@ -90,7 +95,7 @@ def preloaded_program(folder: Path) -> Iterator[Path]:
     command.parent.mkdir()
     command.write_text(
         CLIENT.format(
-            python=sys.executable, program=str(program), address=str(address), root=str(ROOT)
+            python=sys.executable, program=str(program), address=str(address), root=bytes(ROOT)
         ),
         encoding="utf-8",
     )
@@ -109,11 +114,33 @@ def preloaded_program(folder: Path) -> Iterator[Path]:
             server.terminate()
 
 
-def serve(address: str) -> None:
-    """Run each command that arrives in a fork of this process."""
+def preloaded() -> list[str]:
+    """Return the command ``evenkeel`` for the tests of this process."""
+    return [str(program_directory() / "evenkeel")]
+
+
+def preload() -> None:
+    """Do what each command would do first: import modules, and build the validators of specs."""
+    import click
+
+    from controller.cli.main import cli
+    from controller.spec.compile import compile_specs
+    from controller.spec.yaml.source import SourceFile
+
     for name in IMPORTED:
         importlib.import_module(name)
+    context = click.Context(cli)
+    for name in cli.list_commands(context):
+        cli.get_command(context, name)
+    compile_specs([SourceFile("web.yaml", (ROOT / "specs" / "web.yaml").read_bytes())])
+
+
+def serve(address: str) -> None:
+    """Run each command that arrives in a fork of this process."""
+    gc.disable()
+    preload()
     gc.freeze()
+    gc.enable()
     signal.signal(signal.SIGCHLD, _reap)
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(address)
@@ -137,15 +164,17 @@ def _reap(_number: int, _frame: object) -> None:
 def answer(client: socket.socket) -> int:
     """Run the command of a client in this process, and send it the process id and the exit code."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     size, files, _, _ = socket.recv_fds(client, 4, 3)
     with client.makefile("rb") as reader:
-        arguments, directory, environment = json.loads(reader.read(int.from_bytes(size, "big")))
+        request = reader.read(int.from_bytes(size, "big"))
+    arguments, directory, environment = marshal.loads(request)  # noqa: S302 -- from our own client
     for number, file in enumerate(files):
         os.dup2(file, number)
         os.close(file)
     os.chdir(directory)
     os.environ.clear()
-    os.environ.update(environment)
+    os.environb.update(environment)
     time.tzset()
     sys.stdin = io.TextIOWrapper(
         io.BufferedReader(io.FileIO(0, closefd=False)), "utf-8", "surrogateescape"

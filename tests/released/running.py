@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from tests.cli.command_line import INTERRUPTIBLE
+from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:
@@ -31,8 +32,9 @@ def started(
     folder: Path, *words: str, stdout: int = subprocess.PIPE
 ) -> Iterator[subprocess.Popen[str]]:
     """A process of the program. SIGTERM ends it when the block is left."""
+    program = preloaded() if words[0] == "emulator" else [sys.executable, "-c", INTERRUPTIBLE]
     process = subprocess.Popen(  # noqa: S603 -- our own program
-        [sys.executable, "-c", INTERRUPTIBLE, *words],
+        [*program, *words],
         cwd=folder,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         stdin=subprocess.DEVNULL,

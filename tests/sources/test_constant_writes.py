@@ -139,7 +139,7 @@ def test_link_reads_are_consistent(tmp_path: Path) -> None:
     assert counts["states"] > ROUNDS // 10
 
 
-@pytest.mark.slow(seconds=20)
+@pytest.mark.slow(seconds=20, waits=True)
 def test_directory_reads_are_consistent(tmp_path: Path) -> None:
     """After interrupted copies, saves by editors and deletions, each accepted set is from a single state."""
     clock = WallClock()

@@ -74,7 +74,7 @@ def test_link_target_is_seen_within_a_second(tmp_path: Path) -> None:
     assert median(asyncio.run(reaction_times(tmp_path / "current", edit))) < 1.0
 
 
-@pytest.mark.slow(seconds=8)
+@pytest.mark.slow(seconds=8, waits=True)
 def test_edit_is_seen_within_four_seconds(tmp_path: Path) -> None:
     """An edit in a plain directory is accepted within four seconds, including the settle time."""
     specs = write_state(tmp_path / "plain", 1)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
+from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 from tests.sources.source_setup import ENVIRONMENT, Repository, spec, write
 
@@ -18,8 +18,7 @@ from tests.sources.source_setup import ENVIRONMENT, Repository, spec, write
 @contextmanager
 def running_daemon(place: Path, *arguments: str) -> Iterator[Callable[..., dict[str, object]]]:
     """Run the daemon. The yielded function waits for a log line with the given values."""
-    program = "import sys; from controller.cli.main import main; sys.exit(main())"
-    command = [sys.executable, "-c", program, "run", *arguments]
+    command = [*preloaded(), "run", *arguments]
     options = ["--state", "none", "--listen", "127.0.0.1:0"]
     with subprocess.Popen(  # noqa: S603 -- this project's own program
         [*command, *options, "--log-format", "json"],
@@ -44,7 +43,7 @@ def running_daemon(place: Path, *arguments: str) -> Iterator[Callable[..., dict[
             process.wait()
 
 
-@pytest.mark.slow(seconds=8)
+@pytest.mark.slow(seconds=8, waits=True)
 def test_source_errors_are_logged(tmp_path: Path) -> None:
     """A missing source, an error in a spec and a frozen fleet are logged."""
     write(tmp_path / "specs" / "a.yaml", spec("a", 1).replace("replicas", "replica"))
@@ -54,7 +53,7 @@ def test_source_errors_are_logged(tmp_path: Path) -> None:
         assert str(line(event="spec")["place"]).startswith("specs/a.yaml:")
 
 
-@pytest.mark.slow(seconds=15)
+@pytest.mark.slow(seconds=15, waits=True)
 def test_source_options_are_used(tmp_path: Path) -> None:
     """``--source`` and ``--ref`` select the commit, the branch or the files in the work tree."""
     repository = Repository(tmp_path)

@@ -9,13 +9,14 @@ import pytest
 
 from controller.core.desired.accepted_specs import Freeze, FreezeReason
 from controller.spec.values import Spot
-from tests.engine.reconcile.reconcile_setup import run
-from tests.harness.fakes.browser import needs_chromium, opened, served, violations
+from tests.harness.fakes.browser import Chromium, running_chromium, served, violations
 from tests.harness.thorough import one_in
 from tests.web.region_clock import SteppedClock
 from tests.web.state_setup import StateSetup, mixed_fleets, named_fleet
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from playwright.async_api import Page
 
 pytestmark = pytest.mark.slow
@@ -27,9 +28,10 @@ SIZES: dict[str, dict[str, Any]] = {
 }
 
 
-@pytest.fixture(autouse=True)
-def _with_chromium() -> None:
-    needs_chromium()
+@pytest.fixture(scope="module")
+def chromium() -> Iterator[Chromium]:
+    with running_chromium() as running:
+        yield running
 
 
 async def overflow(page: Page) -> int:
@@ -41,7 +43,7 @@ async def overflow(page: Page) -> int:
 
 
 @pytest.mark.parametrize("size", one_in(2, list(SIZES)))
-def test_pages_are_accessible(size: str) -> None:
+def test_pages_are_accessible(chromium: Chromium, size: str) -> None:
     """On all screen sizes and colour schemes axe-core reports nothing, and no page scrolls sideways.
 
     ``make test`` tries half of the sizes.
@@ -51,24 +53,24 @@ def test_pages_are_accessible(size: str) -> None:
     async def check() -> None:
         async with served(setup, SteppedClock(setup)) as address:
             for path in ("/", "/fleets/queue", "/fleets/queue/queue-000002"):
-                async with opened(address + path, **SIZES[size]) as page:
+                async with chromium.opened(address + path, **SIZES[size]) as page:
                     await page.evaluate(
                         "document.querySelectorAll('details').forEach(e => e.open = true)"
                     )
                     assert await violations(page) == [], path
                     assert await overflow(page) == 0, path
 
-    run(check())
+    chromium.run(check())
 
 
-def test_page_works_below_a_path_prefix() -> None:
+def test_page_works_below_a_path_prefix(chromium: Chromium) -> None:
     """Behind a proxy with a path prefix, the page has its style, is updated live, and links to the fleets."""
     setup = mixed_fleets()
 
     async def check() -> None:
         async with (
             served(setup, SteppedClock(setup), prefix="/tools/evenkeel") as address,
-            opened(f"{address}/") as page,
+            chromium.opened(f"{address}/") as page,
         ):
             await page.locator("#live").wait_for(state="visible")
             await page.get_by_role("link", name="queue", exact=True).click()
@@ -81,10 +83,10 @@ def test_page_works_below_a_path_prefix() -> None:
                 != "inline"
             )
 
-    run(check())
+    chromium.run(check())
 
 
-def test_long_words_are_broken() -> None:
+def test_long_words_are_broken(chromium: Chromium) -> None:
     """A long word in a message makes no page wider than the screen."""
     setup = mixed_fleets()
     setup.run_pass(named_fleet("mail", 3), Freeze(FreezeReason.SPEC_BROKEN, "x" * 400))
@@ -93,58 +95,58 @@ def test_long_words_are_broken() -> None:
     async def check() -> None:
         async with served(setup, SteppedClock(setup)) as address:
             for path in ("/", "/fleets/mail"):
-                async with opened(address + path, **SIZES["phone"]) as page:
+                async with chromium.opened(address + path, **SIZES["phone"]) as page:
                     assert await overflow(page) == 0, path
 
-    run(check())
+    chromium.run(check())
 
 
-def test_missing_image_text_is_found() -> None:
+def test_missing_image_text_is_found(chromium: Chromium) -> None:
     """The accessibility check reports an image without alternative text."""
     setup = mixed_fleets()
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             await page.evaluate(
                 "document.getElementById('main').append(document.createElement('img'))"
             )
             assert any(one.startswith("image-alt") for one in await violations(page))
 
-    run(check())
+    chromium.run(check())
 
 
-def test_problems_come_first() -> None:
+def test_problems_come_first(chromium: Chromium) -> None:
     """Cards are sorted by severity, and the heading counts the fleets with problems."""
     setup = mixed_fleets()
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             names = await page.locator(".card h2").all_inner_texts()
             assert names[:3] == ["ledger", "web", "queue"]
             heading = await page.locator("h1").inner_text()
             assert heading == "2 of 7 fleets need attention, 1 is waiting"
 
-    run(check())
+    chromium.run(check())
 
 
-def test_page_works_without_javascript() -> None:
+def test_page_works_without_javascript(chromium: Chromium) -> None:
     """Without JavaScript the page shows all fleets, and the search works."""
     setup = mixed_fleets()
 
     async def check() -> None:
         async with (
             served(setup, SteppedClock(setup)) as address,
-            opened(address, java_script_enabled=False) as page,
+            chromium.opened(address, java_script_enabled=False) as page,
         ):
             assert await page.locator(".card").count() == 7
             await page.fill("#q", "reconciling")
             await page.click("text=Find >> nth=-1")
             assert sorted(await page.locator(".card h2").all_inner_texts()) == ["search", "workers"]
 
-    run(check())
+    chromium.run(check())
 
 
-def test_changes_appear_without_reload() -> None:
+def test_changes_appear_without_reload(chromium: Chromium) -> None:
     """A change updates the open page, and keeps the search text and the keyboard focus."""
     setup = StateSetup()
     fleet = named_fleet("web", 3)
@@ -152,7 +154,7 @@ def test_changes_appear_without_reload() -> None:
     setup.run_pass(fleet)
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             await page.wait_for_selector("#live:not([hidden])")
             await page.fill("#q", "we")
             await setup.observe_again(named_fleet("web", 5))
@@ -162,24 +164,24 @@ def test_changes_appear_without_reload() -> None:
             announced = await page.locator("#announcement").inner_text()
             assert announced == "The fleet is being reconciled"
 
-    run(check())
+    chromium.run(check())
 
 
-def test_typing_filters_fleets() -> None:
+def test_typing_filters_fleets(chromium: Chromium) -> None:
     """Typing in the search field hides fleets that do not match, and updates the count."""
     setup = mixed_fleets()
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             await page.fill("#q", "ready")
             assert await page.locator(".card:visible").count() == 2
             assert await page.locator("#found").inner_text() == "2 of 7"
 
-    run(check())
+    chromium.run(check())
 
 
 @pytest.mark.parametrize(("pace", "shown"), [(1.0, "in 5m"), (60.0, "in 5s")])
-def test_countdown_shows_real_time(pace: float, shown: str) -> None:
+def test_countdown_shows_real_time(chromium: Chromium, pace: float, shown: str) -> None:
     """The time until the next pass is in real seconds, also if the region's time runs faster."""
     setup = StateSetup()
     fleet = named_fleet("web", 3)
@@ -187,7 +189,10 @@ def test_countdown_shows_real_time(pace: float, shown: str) -> None:
     setup.run_pass(fleet)
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup), pace) as address, opened(address) as page:
+        async with (
+            served(setup, SteppedClock(setup), pace) as address,
+            chromium.opened(address) as page,
+        ):
             due = page.locator("time.due")
             # In this test the region's clock differs from the browser's by days, and does not advance.
             first = await due.inner_text()
@@ -196,31 +201,31 @@ def test_countdown_shows_real_time(pace: float, shown: str) -> None:
             assert await due.inner_text() != first
             assert ("60 times as fast" in await page.inner_text("header")) is (pace != 1)
 
-    run(check())
+    chromium.run(check())
 
 
-def test_typing_filters_vms() -> None:
+def test_typing_filters_vms(chromium: Chromium) -> None:
     """On a fleet's page, typing in the search field hides VMs that do not match."""
     setup = mixed_fleets()
 
     async def check() -> None:
         async with (
             served(setup, SteppedClock(setup)) as address,
-            opened(f"{address}/fleets/queue") as page,
+            chromium.opened(f"{address}/fleets/queue") as page,
         ):
             await page.fill("#q", "no: locked")
             assert await page.locator("tr[data-text]:visible").count() == 3
             assert await page.locator("#found").inner_text() == "3 of 9"
 
-    run(check())
+    chromium.run(check())
 
 
-def test_keyboard_reaches_a_fleet() -> None:
+def test_keyboard_reaches_a_fleet(chromium: Chromium) -> None:
     """The keyboard alone leads past the header to the first fleet and to its page."""
     setup = mixed_fleets()
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             await page.keyboard.press("Tab")
             assert await page.evaluate("document.activeElement.className") == "skip"
             await page.keyboard.press("Enter")
@@ -232,10 +237,10 @@ def test_keyboard_reaches_a_fleet() -> None:
             await page.keyboard.press("Enter")
             await page.wait_for_url("**/fleets/ledger")
 
-    run(check())
+    chromium.run(check())
 
 
-def test_large_fleet_fits_the_screen() -> None:
+def test_large_fleet_fits_the_screen(chromium: Chromium) -> None:
     """The picture of a fleet of 1,000 VMs fits on the screen, and its page links to each VM."""
     setup = StateSetup()
     fleet = named_fleet("huge", 1000, spot=Spot(100, 60))
@@ -243,7 +248,7 @@ def test_large_fleet_fits_the_screen() -> None:
     setup.run_pass(fleet)
 
     async def check() -> None:
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             boxes = [await lane.bounding_box() for lane in await page.locator(".lane svg").all()]
             assert len(boxes) == 3
             assert all(box and box["height"] < 400 for box in boxes)
@@ -255,20 +260,20 @@ def test_large_fleet_fits_the_screen() -> None:
             await page.click("summary")
             assert await page.locator(".cells a").count() == 1000
 
-    run(check())
+    chromium.run(check())
 
 
-def test_open_page_does_not_delay_shutdown() -> None:
+def test_open_page_does_not_delay_shutdown(chromium: Chromium) -> None:
     """The server shuts down at once although a page listens to its event stream."""
     setup = mixed_fleets()
 
     async def check() -> float:
         loop = asyncio.get_running_loop()
-        async with served(setup, SteppedClock(setup)) as address, opened(address) as page:
+        async with served(setup, SteppedClock(setup)) as address, chromium.opened(address) as page:
             await page.wait_for_selector("#live:not([hidden])")
             started = loop.time()
             setup.store.set_stopping()
             await page.wait_for_selector("#live", state="hidden")
             return loop.time() - started
 
-    assert run(check()) < 10
+    assert chromium.run(check()) < 10

@@ -7,7 +7,6 @@ import os
 import pty
 import signal
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -19,7 +18,8 @@ from controller.cli.inspect.fetch_items import ViewResult
 from controller.cli.inspect.watch_fleets import heading
 from controller.cli.output.get_tables import Item
 from controller.cli.output.live_view import fitting
-from tests.cli.command_line import INTERRUPTIBLE, Shell
+from tests.cli.command_line import Shell
+from tests.harness.preloaded_program import preloaded
 
 
 @contextmanager
@@ -29,8 +29,8 @@ def watched(
     """Run ``get --watch`` with ten updates per second."""
     env = dict(os.environ, PYTHONPATH=str(Path.cwd()), TERM="xterm", COLUMNS="80", LINES="24")
     env.pop("CI", None)
-    command = [sys.executable, "-c", INTERRUPTIBLE, "get", *words, "--watch", "--interval", "0.1"]
-    running = subprocess.Popen(  # noqa: S603 -- the interpreter that runs this test
+    command = [*preloaded(), "get", *words, "--watch", "--interval", "0.1"]
+    running = subprocess.Popen(  # noqa: S603 -- our own program
         command, cwd=folder, env=env, stdout=stdout, stderr=subprocess.PIPE, text=True
     )
     try:

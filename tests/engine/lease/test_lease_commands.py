@@ -122,7 +122,7 @@ def test_missing_lock_directory_stops(shell: Shell, arm: Arm) -> None:
     assert changes(arm) == set()
 
 
-@pytest.mark.slow(seconds=18)
+@pytest.mark.slow(seconds=18, waits=True)
 def test_lease_is_released_at_the_end(shell: Shell, arm: Arm, azurite: Azurite) -> None:
     """A command with a lease changes the fleet, and another one gets it as soon as the command has ended."""
     address = azurite.container("given-back")

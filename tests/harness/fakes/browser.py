@@ -6,11 +6,13 @@ Without Chromium these tests are skipped, or fail if ``EVENKEEL_REQUIRE_ALL`` is
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
+from dataclasses import dataclass
 from importlib.resources import files
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 from aiohttp import web
@@ -21,12 +23,14 @@ from controller.web.server import application
 from controller.web.status_pages import StatusPages
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Coroutine, Iterator
 
-    from playwright.async_api import Page
+    from playwright.async_api import Browser, Page
 
     from tests.web.region_clock import SteppedClock
     from tests.web.state_setup import StateSetup
+
+T = TypeVar("T")
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 QUIET = (
@@ -65,22 +69,46 @@ async def served(
         await server.close()
 
 
-@asynccontextmanager
-async def opened(address: str, **context: Any) -> AsyncIterator[Page]:
-    """Open a page in Chromium. Errors on its console fail the test."""
-    async with async_playwright() as playwright:
-        browser = await playwright.chromium.launch(executable_path=CHROMIUM, args=list(QUIET))
+@dataclass(frozen=True, slots=True)
+class Chromium:
+    """A running browser, and the event loop in which it can be used. Tests share it, because it starts slowly."""
+
+    browser: Browser
+    runner: asyncio.Runner
+
+    def run(self, work: Coroutine[Any, Any, T]) -> T:
+        """Await a coroutine that uses the browser."""
+        return self.runner.run(work)
+
+    @asynccontextmanager
+    async def opened(self, address: str, **context: Any) -> AsyncIterator[Page]:
+        """Open a page with a profile of its own. Errors on its console fail the test."""
         # Without smooth scrolling, which tests would have to wait for.
-        page = await browser.new_page(reduced_motion="reduce", **context)
-        errors: list[str] = []
-        page.on(
-            "console", lambda entry: errors.append(entry.text) if entry.type == "error" else None
-        )
-        page.on("pageerror", lambda error: errors.append(str(error)))
-        await page.goto(address)
-        yield page
-        await browser.close()
+        async with await self.browser.new_page(reduced_motion="reduce", **context) as page:
+            errors: list[str] = []
+            page.on(
+                "console",
+                lambda entry: errors.append(entry.text) if entry.type == "error" else None,
+            )
+            page.on("pageerror", lambda error: errors.append(str(error)))
+            await page.goto(address)
+            yield page
         assert errors == []
+
+
+@contextmanager
+def running_chromium() -> Iterator[Chromium]:
+    """Run Chromium while the block runs."""
+    needs_chromium()
+    with asyncio.Runner() as runner:
+        playwright = runner.run(async_playwright().start())
+        try:
+            launch = playwright.chromium.launch(executable_path=CHROMIUM, args=list(QUIET))
+            browser = runner.run(launch)
+            yield Chromium(browser, runner)
+            runner.run(browser.close())
+        finally:
+            runner.run(playwright.stop())
 
 
 async def violations(page: Page) -> list[str]:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from tests.cli.test_three_hundred_fleets import SPEC
 from tests.harness.builders import SUBSCRIPTION
-from tests.harness.preloaded_program import program_directory
+from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:
@@ -27,11 +27,6 @@ AS_SERVICE = (
     else []
 )
 """Runs a program that cannot read and write all files, even if the tests are run by root."""
-
-
-def preloaded() -> list[str]:
-    """Return the command of Evenkeel in a fork of a process that has imported it."""
-    return [str(program_directory() / "evenkeel")]
 
 
 def write_spec(directory: Path, name: str, replicas: int) -> None:

@@ -9,7 +9,6 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
@@ -34,6 +33,7 @@ from tests.harness.fakes.arm_clients import (
     a_vm,
 )
 from tests.harness.fakes.arm_server import client_context, serve_https
+from tests.harness.preloaded_program import preloaded
 from tests.providers.region_setup import an_empty_region, run
 
 pytestmark = pytest.mark.slow
@@ -201,13 +201,10 @@ def test_traffic_is_written_to_files(tmp_path: Path) -> None:
     assert response["body"]["properties"]["provisioningState"] == "Creating"
 
 
-MAIN = "from controller.cli.main import main; main()"
-
-
 def start(folder: Path, *words: str) -> tuple[subprocess.Popen[str], dict[str, Any]]:
     """Start the command in a directory; return the process and its first line of output."""
-    process = subprocess.Popen(  # noqa: S603 -- the interpreter that runs this test
-        [sys.executable, "-c", MAIN, "emulator", "--port", "0", *words],
+    process = subprocess.Popen(  # noqa: S603 -- our own program
+        [*preloaded(), "emulator", "--port", "0", *words],
         cwd=folder,
         env=dict(os.environ, PYTHONPATH=str(Path.cwd())),
         stdout=subprocess.PIPE,
