@@ -9,6 +9,7 @@ overrides this table.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import lru_cache
 
 
 def _names(text: str) -> frozenset[str]:
@@ -54,6 +55,7 @@ class Region:
     max_fault_domains: int
 
 
+@lru_cache(maxsize=256)
 def region(location: str) -> Region | None:
     """Find a region by name (``westeurope``) or display name (``West Europe``); None if it is unknown."""
     name = "".join(location.split()).casefold()

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup import owned_by_deleted
@@ -222,6 +223,7 @@ def _may_be_ours(fleet: Fleet, resource: OrphanedResource) -> bool:
     return resource.tags.keys() <= {tags.LEFT_OVER, tags.HOLD}
 
 
+@lru_cache(maxsize=4096)  # each plan asks for the same names
 def _split(fleet: str, name: str) -> tuple[str, int, str] | None:
     """VM name, serial number and rest: ``("web-000003", 3, "-nic")`` for ``web-000003-nic``."""
     found = re.match(rf"({re.escape(fleet)}-(\d{{6,9}}))([-_].*)", name, re.IGNORECASE)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -117,8 +118,10 @@ def _fault_domain(member: Member) -> str | None:
 
 def _order(fleet_id: str, domains: Sequence[str]) -> dict[str, int]:
     """Rank domains by a rendezvous hash: a new domain does not change the order of the others."""
+    ordered = sorted(domains, key=lambda domain: _weight(fleet_id, domain))
+    return {name: rank for rank, name in enumerate(ordered)}
 
-    def weight(domain: str) -> str:
-        return hashlib.sha256(f"{fleet_id.lower()}|{domain}".encode()).hexdigest()
 
-    return {name: rank for rank, name in enumerate(sorted(domains, key=weight))}
+@lru_cache(maxsize=4096)
+def _weight(fleet_id: str, domain: str) -> str:
+    return hashlib.sha256(f"{fleet_id.lower()}|{domain}".encode()).hexdigest()
