@@ -21,7 +21,9 @@ def at_most(seconds: float, of: object = "it") -> Iterator[None]:
     began = time.process_time()
     yield
     took = time.process_time() - began
-    bound = seconds * max(1.0, before, _slowness())
+    bound = seconds * max(1.0, before)
+    if took >= bound:
+        bound = max(bound, seconds * _slowness())
     assert took < bound, f"{of} took {took:.2f} s of CPU, at most {bound:.2f} s are allowed here"
 
 

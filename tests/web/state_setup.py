@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
 from dataclasses import replace
 from datetime import timedelta
+from functools import cache
 from typing import TYPE_CHECKING
 
 from controller.core.desired.accepted_specs import (
@@ -46,8 +48,8 @@ def named_fleet(name: str, replicas: int = 6, *, spot: Spot | None = None) -> Fl
 class StateSetup:
     """A simulated region and a state store that is filled by passes over it."""
 
-    def __init__(self) -> None:
-        self.provider = SimulatedProvider(SimulatedRegion.fresh(NOW, seed=3))
+    def __init__(self, region: SimulatedRegion | None = None) -> None:
+        self.provider = SimulatedProvider(region or SimulatedRegion.fresh(NOW, seed=3))
         self.store = StateStore(NOW - timedelta(days=3, hours=4))
         self.recorder = EventRecorder(self.store, self.provider.region.clock, log=None)
         self._specs: dict[str, AcceptedSpec] = {}
@@ -105,8 +107,9 @@ class StateSetup:
         self.store.set_accepted_specs(AcceptedSpecs(tuple(self._specs.values()), (source,)))
 
 
-def mixed_fleets() -> StateSetup:
-    """Return seven fleets: one frozen, one that needs approval, one blocked, two being reconciled, two ready."""
+@cache
+def _converged_fleets() -> tuple[dict[str, Fleet], SimulatedRegion]:
+    """Return seven fleets, and a region in which they are converged. Tests change only copies of it."""
     setup = StateSetup()
     fleets = {
         "ledger": named_fleet("ledger", 5),
@@ -119,6 +122,13 @@ def mixed_fleets() -> StateSetup:
     }
     for fleet in fleets.values():
         setup.converge(fleet)
+    return fleets, setup.provider.region
+
+
+def mixed_fleets() -> StateSetup:
+    """Return seven fleets: one frozen, one that needs approval, one blocked, two being reconciled, two ready."""
+    fleets, region = _converged_fleets()
+    setup = StateSetup(deepcopy(region))
     for name in ("queue-000002", "queue-000005", "queue-000008"):
         scope = fleets["queue"].ref.instance_id(name)
         setup.provider.region.add_lock(LockLevel.CAN_NOT_DELETE, scope)

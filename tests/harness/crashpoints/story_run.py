@@ -7,6 +7,7 @@ import gc
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 from controller.core.model.tags import parse_orphan_mark
@@ -203,10 +204,15 @@ def _is_shared(kind: Kind) -> bool:
     return kind.what == "lease" or (kind.what == "cloud" and kind.operation not in _READS)
 
 
+@cache  # counting the objects takes long
+def _is_frozen() -> bool:
+    return gc.get_freeze_count() > 0
+
+
 @contextmanager
 def _frozen_heap() -> Iterator[None]:
     """Exclude existing objects from garbage collection, which would copy their memory in each forked process."""
-    if gc.get_freeze_count():
+    if _is_frozen():
         # pytest has done that, and unfreezing would slow down all later tests.
         yield
         return
