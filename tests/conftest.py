@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import os
 import signal
+import sys
 from functools import partial
 from typing import TYPE_CHECKING
+
+import pytest
 
 from tests.harness.distribution import SLOW_SECONDS, Cost, distribute
 from tests.harness.fast_dataclasses import speed_up_dataclasses
 from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
-    import pytest
+    from collections.abc import Generator
 
 LEFT_OUT = "were left out"
+BYTECODE = f"{sys.implementation.cache_tag}-pytest-{pytest.__version__}.pyc"
 
 
 def pytest_sessionstart() -> None:
@@ -26,6 +31,18 @@ def pytest_sessionstart() -> None:
     if "PYTEST_XDIST_WORKER" in os.environ:
         gc.disable()
         signal.signal(signal.SIGINT, partial(signal.default_int_handler))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """Let one worker compile a new test file while the others wait for its bytecode."""
+    path = collector.path
+    bytecode = path.parent / "__pycache__" / f"{path.stem}.{BYTECODE}"
+    if not isinstance(collector, pytest.Module) or bytecode.exists():
+        return (yield)
+    with path.open("rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
 
 
 def pytest_collection_finish() -> None:
