@@ -57,9 +57,9 @@ prometheus: $(RUNTIME_STAMP) ## unpack Prometheus and promtool into .venv, for t
 	       && apt-get download -qq prometheus && dpkg -x prometheus_*.deb prometheus && rm prometheus_*.deb; } \
 	  || echo "Prometheus cannot be downloaded: the tests of alerts and panels are skipped" >&2
 
-# Two extra workers, because tests with real processes mostly wait.
-test: $(STAMP) browser prometheus ## run all tests (ten minutes)
-	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 2)) --dist worksteal -q
+# Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
+test: $(STAMP) browser prometheus ## run all tests (seven minutes)
+	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 
 thorough: $(STAMP) browser prometheus ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 SLOW_SECONDS = 3.0
 """Assumed duration of a slow test; ``@pytest.mark.slow(seconds=40)`` sets another one."""
-EXTRA_WORKERS = 2
+EXTRA_WORKERS = 3
 """``make test`` starts this many workers more than there are cores."""
 _TOGETHER_SECONDS = 60.0
 """The long tests of a file stay in one worker if they take at most this long, so that they share their fixtures."""

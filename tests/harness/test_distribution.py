@@ -33,9 +33,9 @@ def test_short_tests_keep_their_order() -> None:
 
 
 def test_waiting_tests_go_to_extra_workers() -> None:
-    """Two of four workers begin with tests that compute, although those that wait are longer."""
-    costs = [*(Cost(50, file, waits=True) for file in "abcd"), *in_own_files([9, 8, 7, 6])]
-    assert distribute(costs, 4) == [4, 7, 5, 6, 0, 2, 1, 3]
+    """Two of five workers begin with tests that compute, although those that wait are longer."""
+    costs = [*(Cost(50, file, waits=True) for file in "abcdef"), *in_own_files([9, 8, 7, 6])]
+    assert distribute(costs, 5) == [6, 9, 7, 8, 0, 3, 1, 4, 2, 5]
 
 
 def test_small_files_stay_together() -> None:
