@@ -114,6 +114,8 @@ def _imports(node: ast.AST, *, run: bool, start: bool) -> Iterator[Import]:
                 yield Import(f"{base}.{one.name}", child.lineno, run, start)
         elif isinstance(child, ast.If) and "TYPE_CHECKING" in spelled(child.test):
             yield from _imports(child, run=False, start=start)
-        else:
-            is_function = isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
+        elif not isinstance(
+            child, ast.expr
+        ):  # expressions, which are most nodes, contain no imports
+            is_function = isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef)
             yield from _imports(child, run=run, start=start and not is_function)
