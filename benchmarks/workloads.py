@@ -15,11 +15,12 @@ from tempfile import mkdtemp
 from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, key_of
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
+from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import read_member
-from controller.core.model.steps import Reason
 from controller.core.plan import plan
-from controller.core.replace.marks import Mark, format_marks
-from controller.core.replace.rollout import Progress, State, key_of_pool, target_of
+from controller.core.records.marks import Mark, format_marks
+from controller.core.records.progress import Progress, State, key_of_pool
+from controller.core.records.versions import digest_of, version_of
 from controller.core.report.status import compute_status
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.reconcile.pass_report import PassReport
@@ -79,7 +80,7 @@ def plan_rollout() -> Work:
     seen = observed_fleet(fleet, 1000)
     old = [replace(one, fingerprint="v1:old") for one in seen.members[:500]]
     (pool,) = fleet.pools
-    progress = Progress(key_of_pool(pool), target_of(pool), State.ROLLING)
+    progress = Progress(key_of_pool(pool.name), digest_of(version_of(pool)), State.ROLLING)
     marks = format_marks(Mark(str(serial), Reason.DRIFTED) for serial in range(1, 51))
     set_tags = {tags.ROLLOUT: progress.text, tags.LEAVING: marks}
     scale_set = ScaleSet("", ProvisioningState.SUCCEEDED, ZONES, 1, set_tags)

@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING
 
 from controller.core import guard_numbers, guard_orphans, guard_replacements
 from controller.core.model.existing_set import as_it_exists
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import OpenSerials, read_open_serials, serial_of
-from controller.core.model.steps import DeleteSet, Reason
+from controller.core.model.steps import DeleteSet
 from controller.core.model.tags import HOLD, TOMBSTONE, parse_hold, parse_tombstone
+from controller.core.records.versions import known_templates
 from controller.spec.values import DeletionPolicy, Process
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import PowerState, ProvisioningState
@@ -42,7 +44,7 @@ def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> tuple[
         *_fleet_deletion(fleet, observed, plan, now),
         *_suspensions(fleet, plan, now),
         *_extensions(fleet, observed, plan),
-        *guard_replacements.check(observed, plan),
+        *guard_replacements.check(fleet, observed, plan),
         *guard_orphans.check(fleet, observed, plan, now),
     )
 
@@ -213,7 +215,7 @@ def _suspensions(fleet: Fleet, plan: Plan, now: datetime) -> Iterator[str]:
 def _extensions(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
     """An extension is in the spec, and is installed on a VM of the fleet that stays and does not have it."""
     by_name = {member.name: member for member in observed.owned}
-    in_spec = _extensions_in_spec(fleet)
+    in_spec = _extensions_in_spec(fleet, observed)
     victims = set(plan.victims)
     for name, times in Counter(step.instance for step in plan.installs).items():
         if times > 1:
@@ -246,11 +248,12 @@ def _install_obstacles(found: Instance, extension: str) -> Iterator[str]:
         yield "which already has it"
 
 
-def _extensions_in_spec(fleet: Fleet) -> set[str]:
+def _extensions_in_spec(fleet: Fleet, observed: Observed) -> set[str]:
+    """Return the extensions of the templates in the spec, and of those that a rollout has replaced."""
     rows = [
         row
-        for pool in fleet.pools
-        if isinstance(listed := pool.template.document.get("extensions"), list | tuple)
+        for template in known_templates(fleet, observed)
+        if isinstance(listed := template.document.get("extensions"), list | tuple)
         for row in listed
     ]
     return {str(row.get("name")) for row in rows if isinstance(row, dict)}

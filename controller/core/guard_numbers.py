@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING
 
 from controller.core import guard_replacements
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Reason, Tag
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Tag
+from controller.spec.values import Action
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import Health, PowerState, ProvisioningState
 
@@ -21,7 +23,6 @@ if TYPE_CHECKING:
     from providers.base import Instance
 
 _NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
-_REPLACEMENTS = frozenset({Reason.ASKED, Reason.DRIFTED, Reason.UNHEALTHY})
 _OF_EDITS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 
 
@@ -103,25 +104,31 @@ def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) ->
 
 
 def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
-    """While VMs are replaced, nearly as many run as are desired: of each pool, one in ten may be missing."""
-    replaced = {
-        one.instance
-        for step in plan.deletes
-        if step.reason in _REPLACEMENTS
-        for one in step.victims
+    """While VMs are replaced or restarted, as many run as are desired, except those that the spec allows to be missing.
+
+    VMs that are off for other reasons are not waited for. If there is no room for substitutes, one in twenty may be missing.
+    """
+    restarted = {
+        step.instance
+        for step in plan.operations
+        if step.action not in {Action.UPDATE, Action.START}
     }
+    taken = guard_replacements.replaced_names(plan) | restarted
     adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
-    running = {
-        one.name
-        for one in observed.members
-        if (one.owned or one.name in adopted) and _is_on(one.instance, now)
-    }
-    left = len(running - set(plan.victims))
-    missing = sum(max(1, pool.replicas // 10) for pool in fleet.pools if pool.replicas)
+    members = [one for one in observed.members if one.owned or one.name in adopted] if taken else []
+    running = {one.name for one in members if _is_on(one.instance, now)}
+    marks = guard_replacements.read_marks(observed)
+    drained = {name for name, mark in marks.items() if "@" in mark}
+    if not (taken & running) - drained:
+        return
+    left = len(running - restarted - set(plan.victims))
+    off = sum(_is_lacking(fleet, one, now) for one in members if one.name not in taken)
     allowed = guard_replacements.allowed_missing(fleet)
+    is_strict = fleet.update.max_unavailable is not None and not restarted
+    missing = allowed if is_strict else max(allowed, 1, fleet.replicas // 20)
     lowest = 0 if allowed >= fleet.replicas else 1
-    least = min(len(running), fleet.replicas, max(lowest, fleet.replicas - 2 * missing - allowed))
-    if replaced & running and left < least:
+    least = min(len(running), fleet.replicas, max(lowest, fleet.replicas - off - missing))
+    if left < least:
         yield f"only {left} running VMs would be left after replacements; {fleet.replicas} are desired"
 
 
@@ -168,11 +175,11 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     left = _size(observed, plan, now, without={*plan.victims, *outside})
     after = left + len(plan.creates)
     surge = guard_replacements.allowed_surplus(fleet, observed).total()
-    surge -= sum(len(step.victims) for step in plan.deletes if step.reason in _REPLACEMENTS)
+    replaced = guard_replacements.replaced_names(plan)
+    surge -= len(replaced)
     if plan.creates and after > fleet.replicas + max(0, surge):
         yield f"the fleet would have {after} VMs; the spec wants {fleet.replicas}"
     explicit = any(step.reason is Reason.SCALE_IN and step.victims for step in plan.deletes)
-    replaced = any(step.reason in _REPLACEMENTS for step in plan.deletes)
     missing = guard_replacements.allowed_missing(fleet) if replaced else 0
     if explicit and left < fleet.replicas - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.replicas}"

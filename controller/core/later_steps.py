@@ -11,33 +11,35 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY, marked_since
-from controller.core.context.planning_context import build_context
 from controller.core.members.extensions import template_extensions
 from controller.core.model import tags
-from controller.core.model.observed import Serials
+from controller.core.model.observed import BackendPool, Serials
 from controller.core.model.pools import assign_pools
+from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.snapshots import read_member
 from controller.core.model.steps import (
-    REPLACEMENTS,
     Create,
     Delete,
     DeleteSet,
     EnsureSet,
     Install,
     MarkSet,
-    Prevented,
+    Operate,
     Sweep,
     Tag,
 )
+from controller.core.plan import observe_context
 from controller.core.plan import plan as make_plan
-from controller.core.replace import repair
-from controller.core.replace.remaining import plan_remaining
+from controller.core.records import memory_updates, scale_set_tags, versions
+from controller.core.replace.remaining import is_replaced, plan_remaining
 from controller.core.report.status import CAPACITY
+from controller.core.safety.network_preflight import backend_pools_in
 from controller.core.scale.catalog_changes import catalog_after
-from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet
+from controller.spec.values import Action
+from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet, TagChange
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Memory, Observed
@@ -65,7 +67,8 @@ def with_later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Pla
 def _later(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
     # What this process remembers of requests on their way is settled in later passes.
     memory = replace(memory, deleting_since=(), unanswered_deletes=(), half_open=())
-    memory = repair.remember(memory, observed, observed.observed_at)
+    memory = memory_updates.after_observation(memory, observed, observed.observed_at)
+    fleet, observed = _without_waits(fleet), _without_load_balancers(fleet, observed)
     lacks_capacity = False
     for following in _plans(fleet, observed, memory, plan):
         lacks_capacity |= not plan.steps and any(one.reason in CAPACITY for one in plan.blocked)
@@ -80,6 +83,21 @@ def _later(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
                 yield step
 
 
+def _without_waits(fleet: Fleet) -> Fleet:
+    """Return the fleet without what only delays creations and deletions, and without work on VMs that stay."""
+    steps = tuple(replace(step, gate="") for step in fleet.update.steps)
+    update = replace(fleet.update, windows=None, per_hour=None, steps=steps, is_given=False)
+    replaces = fleet.repair is not None and Action.REPLACE in fleet.repair.actions
+    repair = replace(fleet.repair, actions=(Action.REPLACE,)) if fleet.repair and replaces else None
+    return replace(fleet, update=update, drain=None, repair=repair, operations=())
+
+
+def _without_load_balancers(fleet: Fleet, observed: Observed) -> Observed:
+    templates = versions.known_templates(fleet, observed)
+    ids = (one.lower() for template in templates for one in backend_pools_in(template))
+    return replace(observed, backend_pools=dict.fromkeys(ids, BackendPool({})))
+
+
 def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Plan]:
     """Yield the plan of each later pass. Times in which nothing happens are skipped."""
     size = max(len(observed.members), plan.desired)
@@ -90,11 +108,11 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
             return
         observed = _carried_out(fleet, observed, plan, when or observed.observed_at)
         following = make_plan(fleet, observed, memory, observed.observed_at)
-        is_repeated = bool(plan.steps) and following.steps == plan.steps
+        is_repeated = bool(plan.steps) and following.steps == plan.steps and not plan.operations
         is_stopped = is_repeated or (when is None and not _is_moving(observed, following))
         remaining = None
         if _has_replacements(following) and (is_stopped or is_long):
-            context = build_context(fleet, observed, memory, observed.observed_at)
+            context = observe_context(fleet, observed, memory, observed.observed_at)
             remaining = plan_remaining(context, following)
         if is_stopped and remaining is None:
             return
@@ -103,7 +121,7 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
 
 
 def _has_replacements(plan: Plan) -> bool:
-    return bool(plan.rolling or plan.replacing or plan.to_replace or plan.to_repair)
+    return bool(plan.draining_for_scale_in) or any(map(is_replaced, plan.disruptions))
 
 
 def _is_moving(observed: Observed, plan: Plan) -> bool:
@@ -143,14 +161,17 @@ def _carried_out(fleet: Fleet, observed: Observed, plan: Plan, when: datetime) -
     """Return the observation after all steps of a plan have succeeded."""
     gone = {*plan.victims, *plan.deleting}
     scale_set = _scale_set(fleet, observed, plan)
-    changed = {step.instance: step for step in plan.steps if isinstance(step, Tag)}
-    pools = {pool.name: pool for pool in fleet.pools}
+    changed = {step.instance: step.tags for step in plan.steps if isinstance(step, Tag)}
+    changed |= {step.instance: _updated(step) for step in plan.operations}
     members = [
         _tagged(fleet, one, changed.get(one.name))
         for one in _started(fleet, observed, plan)
         if one.name not in gone
     ]
-    created = [_created(fleet, pools[step.pool], step, observed) for step in plan.creates]
+    created = [
+        _created(fleet, versions.pool_for(fleet, observed, step), step, observed)
+        for step in plan.creates
+    ]
     following = plan.reservation.reserve_to
     return replace(
         observed,
@@ -203,9 +224,7 @@ def _scale_set(fleet: Fleet, observed: Observed, plan: Plan) -> ScaleSet | None:
                 return None
             case _:
                 pass
-    written = {tags.LEAVING: plan.leaving, tags.ROLLOUT: plan.rollout}
-    changed = {name: value for name, value in written.items() if value is not None}
-    return replace(found, tags={**found.tags, **changed}) if found and changed else found
+    return replace(found, tags=scale_set_tags.with_records(found.tags, plan)) if found else None
 
 
 def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
@@ -232,13 +251,19 @@ def _extensions(pool: Pool) -> tuple[Extension, ...]:
     )
 
 
-def _tagged(fleet: Fleet, member: Member, change: Tag | None) -> Member:
+def _updated(step: Operate) -> Mapping[str, str | None]:
+    """Return the tags of a VM after a whole change in place, or none for other operations."""
+    found = step.request.tags if isinstance(step.request, TagChange) else {}
+    return {name: (value or "").rpartition(versions.CHANGING)[2] for name, value in found.items()}
+
+
+def _tagged(fleet: Fleet, member: Member, change: Mapping[str, str | None] | None) -> Member:
     """Return a member after the change of its tags, for example adopted."""
     found = member.instance
     if change is None:
         return member
     new_tags = {
-        name: value for name, value in {**found.tags, **change.tags}.items() if value is not None
+        name: value for name, value in {**found.tags, **change}.items() if value is not None
     }
     return read_member(fleet.ref, replace(found, tags=new_tags), set_up=True)
 

@@ -1,6 +1,6 @@
 """Plans one fleet: from its spec, an observation, the controller's memory and the time to a list of steps.
 
-The order of decisions: the scale set, adoption, failed VMs, scale-in and scale-out of each pool, extensions, orphaned
+The order of decisions: the scale set, adoption, failed VMs, scale-in and scale-out of each pool, replacements, drains, extensions, orphaned
 resources. The planner has no side effects.
 """
 
@@ -24,11 +24,15 @@ from controller.core.members import (
     pool_changes,
     serving,
 )
-from controller.core.model.steps import Blocked, Delete, EnsureSet, Plan, Prevented, Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, EnsureSet, Plan
 from controller.core.protection import suspension
 from controller.core.protection.locks import creation_lock
-from controller.core.replace import replacement
+from controller.core.records import versions
+from controller.core.replace import mark_updates, marking, replacement, scale_in_drain
+from controller.core.replace.outcome import Outcomes
 from controller.core.report import plan_assembly, plan_hash
+from controller.core.rollout import member_tags, sources
 from controller.core.safety import network_preflight, takeover
 from controller.core.safety.limits import is_observe_only
 from controller.core.scale import scaling
@@ -45,7 +49,7 @@ if TYPE_CHECKING:
 
 def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Plan:
     """Decide what to change in one fleet, with a reason for each step. Never raises for a valid spec."""
-    context = serving.with_extensions(build_context(fleet, observed, memory, now))
+    context = observe_context(fleet, observed, memory, now)
     obstacle = (
         _unsupported(context)
         or takeover.block(fleet, observed, now)
@@ -68,16 +72,33 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     draft.steps += removal.steps
     draft.blocked += removal.blocked
     draft.deleted += removal.deleted
-    context = replace(context, remains=removal.remains)
-    staying = tuple(
-        sorted(context.by_phase.staying + removal.counted, key=lambda member: member.name)
+    substituted = marking.substituted(context)
+    context = context.with_decisions(
+        remains=removal.remains,
+        replacing=substituted,
+        sources=sources.find_sources(context, substituted),
     )
-    context = replace(context, replacing=replacement.find_marked(context))
-    gone = replacement.counted_as_deleted(context)
-    _scale(context, draft, [one for one in staying if one.name not in gone])
-    replacement.delete_replaced(
-        context, draft, staying, partial(plan_assembly.needed_approval, context)
-    )
+    staying = sorted(context.by_phase.staying + removal.counted, key=lambda member: member.name)
+    _change_members(context, draft, staying)
+    return _finish(context, draft)
+
+
+def observe_context(
+    fleet: Fleet, observed: Observed, memory: Memory, now: datetime
+) -> PlanningContext:
+    """Return the input of a plan, for commands that decide by the same facts."""
+    if fleet.update.rolling:
+        observed = versions.with_versions(
+            observed, versions.with_those_of_spec(fleet, observed.versions)
+        )
+    return serving.with_serving(build_context(fleet, observed, memory, now))
+
+
+def _change_members(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+    outcomes = Outcomes(context, draft)
+    draft.substituted = tuple(context.replacing)
+    _scale(context, draft, [one for one in staying if one.name not in context.replacing])
+    replacement.advance_work(outcomes, staying, partial(plan_assembly.needed_approval, context))
     failed_instances.explain_lack_of_room(context, draft, staying)
     failed_instances.end_holds(context, draft)
     adoption.remove_surplus_tags(context, draft)
@@ -88,10 +109,12 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         approval=plan_assembly.needed_approval(context, draft),
         early=partial(scaling.removed_early, context, staying),
     )
+    scale_in_drain.drain_first(outcomes, plan_assembly.needed_approval(context, draft))
+    mark_updates.update_marks(outcomes)
     extensions.install(context, draft)
+    member_tags.update_tags(context, draft)
     draft.drift = drift.find_drift(context)
     orphan_deletion.plan_cleanup(context, draft)
-    return _finish(context, draft)
 
 
 def _finish(context: PlanningContext, draft: PlanDraft) -> Plan:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.report.phrases import until_approved
 from controller.core.report.rollout_notes import describe_all

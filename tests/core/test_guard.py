@@ -10,7 +10,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Memory, Observed, Serials
-from controller.core.model.steps import Create, Delete, Plan, Reason, Reservation, Victim
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Create, Delete, Plan, Reservation, Victim
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Hold, Limits, Override, Placement
 from providers.base import Lock, LockLevel, Priority

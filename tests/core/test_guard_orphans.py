@@ -12,7 +12,8 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.observed import Observed, Serials
-from controller.core.model.steps import Delete, Reason, Sweep, Victim
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Sweep, Victim
 from controller.spec.values import Limits, Override, Process, Suspension
 from providers.base import Health, Lock, LockLevel, OrphanedResource
 from tests.core.cleanup.orphan_observations import (

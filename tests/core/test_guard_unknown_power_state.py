@@ -9,7 +9,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Memory, Observed
-from controller.core.model.steps import Delete, Reason, Victim
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
 from controller.core.plan import plan
 from providers.base import Failure, PowerState, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_member, observed

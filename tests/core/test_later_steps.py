@@ -11,7 +11,7 @@ from controller.core.later_steps import _plans, with_later_steps
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Sweep
 from controller.core.plan import plan
-from controller.core.replace.rollout import State
+from controller.core.records.progress import Pause
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Process, Share, Suspension, UpdateStep
 from tests.core.cleanup.ending_fleets import DELETED, observed_fleet
@@ -106,10 +106,10 @@ CHANGES = {
         6,
     ),
     "suspended rollout": (suspended(rolling(), Process.DRIFT), EDITED, 6, 6),
-    "paused": (rolling(), with_tags(EDITED, progress(State.PAUSED)), 6, 6),
+    "paused": (rolling(), with_tags(EDITED, progress(pause=Pause.ASKED)), 6, 6),
     "paused with a lock": (
         rolling(),
-        with_tags(observed(SIX, locks=[a_lock("web-000001")]), progress(State.PAUSED)),
+        with_tags(observed(SIX, locks=[a_lock("web-000001")]), progress(pause=Pause.ASKED)),
         5,
         5,
     ),

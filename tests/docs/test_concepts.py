@@ -12,7 +12,7 @@ from controller.core.capacity.spread import _CRITERIA
 from controller.core.desired.accepted_specs import FreezeReason
 from controller.core.model import phase, serials, tags, unavailable_offerings
 from controller.core.model.phase import FAILED_OR_EVICTED, NOT_SERVING, UNHEALTHY_PHASES, Phase
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.report import next_observation
 from controller.core.safety import limits
 from controller.core.scale import batches

@@ -6,7 +6,8 @@ from collections import Counter
 from dataclasses import replace
 
 from controller.core.model.observed import Memory, Observed
-from controller.core.model.steps import Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.spec.compile import compile_specs
 from controller.spec.values import Fleet, Placement, SizeAllocation, SizeChoice

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import (
     Approval,
-    Blocked,
     Create,
     Delete,
     DeleteSet,
@@ -22,8 +22,6 @@ from controller.core.model.steps import (
     MarkSet,
     MemberDrift,
     Plan,
-    Prevented,
-    Reason,
     Step,
     Sweep,
     Tag,

@@ -19,7 +19,7 @@ from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.model.steps import Create, Plan, Tag
 from controller.core.plan import plan
-from controller.core.replace import repair
+from controller.core.records import memory_updates, scale_set_tags
 from controller.core.scale import batches, creation_room
 from controller.spec.values import (
     Limits,
@@ -270,21 +270,20 @@ class FleetLife:
 
     def _reconcile(self, *, calm: bool) -> None:
         seen = self._observe()
-        self._memory = repair.remember(self._memory, seen, self._now)
+        self._memory = memory_updates.after_observation(self._memory, seen, self._now)
         made = plan(self.fleet, seen, self._memory, self._now)
         rejected = guard.check(self.fleet, seen, made, self._now)
         if rejected:
             self._report(f"the guard rejects a plan: {rejected[0]}")
             return
         self._tags |= {tags.APPROVED: made.approved} if made.approved else {}
-        self._tags |= {} if made.leaving is None else {tags.LEAVING: made.leaving}
-        self._tags |= {} if made.rollout is None else {tags.ROLLOUT: made.rollout}
+        self._tags = scale_set_tags.with_records(self._tags, made)
         names = batches.delete_batch(self.fleet, made)
         if not (made.approval and made.approval.given):
             victims = [one for one in self.machines if one.name in names]
             self._check_causes(victims, frozenset(made.replacing))
         deleted = self._delete(names, replaced=bool(made.replacing))
-        leaving = deleted | set(made.replacing)
+        leaving = deleted | set(made.substituted)
         lacking = creation_room.missing_by_pool(self.fleet, seen, leaving)
         for step in creation_room.split_creations(made.creates, lacking).ready:
             self._create(step, calm=calm)

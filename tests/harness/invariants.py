@@ -15,7 +15,8 @@ from itertools import product
 from controller.core.model import tags
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Member, Observed
-from controller.core.model.steps import DeleteSet, Plan, Reason, Tag
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import DeleteSet, Plan, Tag
 from controller.spec.values import Fleet
 from providers.base import PowerState, ProvisioningState
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from controller.core.context.planning_context import build_context
 from controller.core.model import tags
 from controller.core.model.observed import Memory
-from controller.core.replace.rollout import Action, after_action
+from controller.core.rollout.control import Command, after_command
 from controller.spec.values import Process, Share, SizeChoice, Suspension, UpdateStep
 from tests.harness.builders import D2AS, D2S
 from tests.harness.fleet_life import PASS, FleetLife
@@ -57,7 +57,9 @@ class RolloutLife(FleetLife):
     def _control(self) -> None:
         """A user pauses, resumes or restarts the rollout."""
         context = build_context(self.fleet, self._observe(), Memory(), self._now)
-        self._tags[tags.ROLLOUT] = after_action(context, self._rng.choice(list(Action)))
+        commands = [Command.PAUSE, Command.RESUME, Command.RESTART, Command.PROMOTE]
+        if self.fleet.update.rolling:
+            self._tags[tags.ROLLOUT] = after_command(context, self._rng.choice(commands))
 
     def _edit_update(self) -> None:
         """A user adds or removes ``update``."""

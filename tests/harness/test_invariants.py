@@ -10,7 +10,8 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
-from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Reason, Tag, Victim
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Tag, Victim
 from controller.core.plan import plan
 from controller.spec.values import (
     DeletionPolicy,

@@ -11,10 +11,10 @@ from controller.cli.inspect.load_specs import load_specs, select_one
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.cli.terminal.screen import legible
-from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory
 from controller.core.model.tags import ROLLOUT
-from controller.core.replace import rollout
+from controller.core.plan import observe_context
+from controller.core.rollout import control
 from controller.engine.reconcile.reconciler import run_pass
 
 if TYPE_CHECKING:
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from providers.base import Json
 
 _DONE = {
-    rollout.Action.PAUSE: "Paused: no other VM of {} is replaced until you resume",
-    rollout.Action.RESUME: "Resumed: the rollout of {} continues",
-    rollout.Action.RESTART: "Restarted: all VMs of {} are replaced, a few at a time",
+    control.Command.PAUSE: "Paused: no other VM of {} is replaced until you resume",
+    control.Command.RESUME: "Resumed: the rollout of {} continues",
+    control.Command.RESTART: "Restarted: all VMs of {} are replaced, a few at a time",
 }
 _BAR = 20
 
@@ -42,7 +42,7 @@ class RolloutRequest:
     """The options of ``rollout``. ``action`` None: only show the rollout."""
 
     fleet: str
-    action: rollout.Action | None
+    action: control.Command | None
     paths: tuple[str, ...]
     source: ProviderOptions
     printer: Printer
@@ -67,7 +67,7 @@ def change_rollout(request: RolloutRequest) -> int:
     def values(fleet: Fleet, observed: Observed) -> dict[str, str]:
         if observed.scale_set is None:
             raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
-        return {ROLLOUT: rollout.after_action(_context(fleet, observed), action)}
+        return {ROLLOUT: control.after_command(_context(fleet, observed), action)}
 
     if request.dry_run:
         values(fleet, observed_of(_dry_pass(request, fleet)))
@@ -92,7 +92,7 @@ def change_rollout(request: RolloutRequest) -> int:
 
 
 def _context(fleet: Fleet, observed: Observed) -> PlanningContext:
-    return build_context(fleet, observed, Memory(), observed.observed_at)
+    return observe_context(fleet, observed, Memory(), observed.observed_at)
 
 
 def _dry_pass(request: RolloutRequest, fleet: Fleet) -> PassReport:

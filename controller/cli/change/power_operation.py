@@ -12,8 +12,10 @@ from controller.cli.inspect.open_provider import open_provider
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Install, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Install
 from controller.core.replace import power
+from controller.core.replace.actions import POWER_OPERATIONS
 from controller.engine.reconcile.reconciler import run_pass
 from providers.base import PowerOperation
 from providers.errors import ProviderError
@@ -28,6 +30,8 @@ if TYPE_CHECKING:
     from controller.engine.setup.compose import Composition
     from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
+
+_ACTIONS = {operation: action for action, operation in POWER_OPERATIONS.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +90,7 @@ async def _check(request: PowerRequest, fleet: Fleet, composition: Composition) 
     observed = observed_of(report)
     context = build_context(fleet, observed, Memory(), observed.observed_at)
     member = _member(fleet, context.observed.members, request.instance[1])
-    why = power.refusal(context, member, request.operation)
+    why = power.refusal(context, member, _ACTIONS[request.operation])
     if why and not request.force:
         raise CommandError(
             f"{member.name} was not changed: {why}", hint="to proceed anyway, add --force"

@@ -15,9 +15,9 @@ from controller.cli.inspect.pass_results import exit_code
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.cleanup.delete_options import data_disks_deleted_with
 from controller.core.later_steps import with_later_steps
-from controller.core.model.tags import LEAVING
+from controller.core.model.tags import LEAVING, VALUE_LIMIT
 from controller.core.plan import plan
-from controller.core.replace import marks
+from controller.core.records import marks
 from controller.engine.reconcile.reconciler import run_pass
 from controller.formats.views.phrases import counted
 
@@ -125,14 +125,14 @@ def _new_value(
     if observed.scale_set is None:
         raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
     members = [_member(fleet, observed, name) for name in names]
-    present = marks.parse_marks(observed.scale_set.tags.get(LEAVING))
+    present = marks.read_marks(observed)
     if request.cancel:
         return marks.format_marks(marks.withdraw(present, members))
     if not request.delete_data_disks:
         for member in members:
             _check_data_disks(member)
     found = marks.request(present, members)
-    if found is None:
+    if len(marks.format_marks(found)) > VALUE_LIMIT:
         raise CommandError(
             f"too many instances of {fleet.title} are to be replaced: the tag {LEAVING} is full",
             hint="wait until some are replaced, then request the others",

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from controller.cli.change.audit_recording import Recording, recorded
 from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
 from controller.cli.terminal.exit_codes import CommandError, Exit
-from controller.core.model.steps import MarkSet, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import MarkSet
+from controller.core.records.values import with_value
 from controller.core.report.phrases import some
 from controller.engine.reconcile.deletion import batch_may_run
 from controller.engine.reconcile.outcome import ExecutionContext
@@ -145,9 +147,9 @@ async def _write(
     scale_set, new = observed.scale_set, change.values(fleet, observed)
     if scale_set is None or report.plan is None:
         raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
-    tags = {
-        name: text for name, text in {**scale_set.tags, **new}.items() if text or name not in new
-    }
+    tags = dict(scale_set.tags)
+    for name, text in new.items():
+        tags = with_value(tags, name, text)
     if tags == dict(scale_set.tags):
         return
     provider = composition.provider

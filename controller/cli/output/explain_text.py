@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.output.describe_text import pairs
 from controller.core.model.phase import Phase
-from controller.core.model.steps import Reason
+from controller.core.model.reasons import Reason
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,

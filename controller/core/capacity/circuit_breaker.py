@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from controller.core.capacity.placement import PlacementRequest
     from controller.core.capacity.spread import Cell
     from controller.core.model.observed import UnavailableOffering
-    from controller.core.model.steps import Blocked
+    from controller.core.model.reasons import Blocked
 
 _Place: TypeAlias = "tuple[str | None, Priority]"
 """A zone (None in a regional scale set) and a priority."""

@@ -8,7 +8,7 @@ from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from controller.core.model import unavailable_offerings
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.spec.values import SizeAllocation
 from providers.base import Priority
 from providers.documents import mapping_in

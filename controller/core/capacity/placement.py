@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.capacity import circuit_breaker, spot_mix, spread
 from controller.core.capacity.placement_reasons import Explainer
 from controller.core.capacity.spread import Cell, CellLimits, Layout
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.spec.values import WhenUnsatisfiable
 from providers.base import Priority
 
@@ -50,12 +50,16 @@ class PlacementRequest:
 
 @dataclass(frozen=True, slots=True)
 class PlacementChoice:
-    """The cell and size of one new VM, and why. ``runner_up`` describes the second-best domain."""
+    """The cell and size of one new VM, and why. ``runner_up`` describes the second-best domain.
+
+    ``is_earlier``: it gets the last proven template, not that of the spec.
+    """
 
     cell: Cell
     size: SizeChoice
     why: str
     runner_up: str
+    is_earlier: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,15 +14,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
-from controller.core.model.steps import (
-    Blocked,
-    Delete,
-    DeleteSet,
-    MarkSet,
-    Prevented,
-    Reason,
-    Victim,
-)
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, DeleteSet, MarkSet, Victim
 from controller.core.protection import deletion_blockers, suspension
 from controller.spec.values import DeletionPolicy, Process
 from providers.base import ProvisioningState

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup.delete_options import is_retained
 from controller.core.cleanup.orphans import orphan_names
 from controller.core.model import tags
-from controller.core.model.steps import Delete, Reason, Sweep
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Sweep
 from controller.core.protection import suspension
 from controller.core.protection.locks import deletion_lock
 from controller.core.safety import limits

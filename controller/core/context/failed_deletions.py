@@ -11,7 +11,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.observed import FailedDelete
-from controller.core.model.steps import Blocked, Delete, Prevented
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.steps import Delete
 
 if TYPE_CHECKING:
     from datetime import datetime

@@ -14,8 +14,8 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.serials import LATE_REQUEST
-from controller.core.model.steps import Blocked, Prevented
 from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
@@ -71,7 +71,10 @@ def after_clock_change(memory: Memory, epoch: int, now: datetime) -> Memory:
     return replace(
         memory,
         deleting_since=(),
-        unhealthy_since=(),
+        not_serving_since=(),
+        outages=(),
+        hook_answers=(),
+        images=(),
         orphans_searched_at=None,
         epoch=epoch,
         clock_since=now,

@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from controller.core.capacity.placement import PlacementResult
+    from controller.core.model.disruptions import Disruption
+    from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Blocked, MemberDrift, Step, Victim
+    from controller.core.model.reasons import Blocked
+    from controller.core.model.steps import MemberDrift, Step, Victim
     from controller.spec.values import Pool
 
 
@@ -20,7 +23,11 @@ class PlanDraft:
     Attributes:
         steps: Steps so far.
         blocked: Wanted changes that are not made.
-        waiting: VMs that are being replaced, and serve until enough others do.
+        disruptions: VMs that are to be replaced, drained, restarted or changed in place.
+        substituted: VMs that do not count towards their pools.
+        hook_calls: Hooks to call.
+        leaving: New value of the tag with the marks; None if it stays as it is.
+        records: New values of other tags of the scale set.
         deleted: VMs that the steps delete.
         explicit: Those of them that are deleted because of the number or names in the spec.
         placed: New VMs of each pool.
@@ -31,7 +38,11 @@ class PlanDraft:
 
     steps: list[Step] = field(default_factory=list)
     blocked: list[Blocked] = field(default_factory=list)
-    waiting: list[Blocked] = field(default_factory=list)
+    disruptions: list[Disruption] = field(default_factory=list)
+    substituted: tuple[str, ...] = ()
+    hook_calls: list[HookCall] = field(default_factory=list)
+    leaving: str | None = None
+    records: dict[str, str] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
     explicit: list[Victim] = field(default_factory=list)
     placed: list[tuple[Pool, PlacementResult]] = field(default_factory=list)

@@ -25,6 +25,7 @@ from controller.core.model.pools import assign_pools
 from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.protection import deletion_blockers
+from controller.core.records import marks
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -32,10 +33,11 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.observed import Member, Memory, Observed
+    from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
-    from controller.core.model.steps import Reason
     from controller.core.protection.deletion_blockers import DeletionBlockers
-    from controller.spec.values import Fleet, Pool
+    from controller.core.records.marks import Mark
+    from controller.spec.values import Fleet, Pool, PoolVersion
 
 _Result = TypeVar("_Result")
 _NAME = attrgetter("name")
@@ -72,13 +74,49 @@ class MembersByPhase:
 
 
 @dataclass(frozen=True, slots=True)
+class Source:
+    """What the new VMs of a pool are created from.
+
+    Attributes:
+        image_version: The version to use if the template of the spec says ``latest``.
+        allowed: How many more VMs may get the template of the spec; None if all may.
+        earlier: The template and sizes for the others.
+        earlier_image_version: As ``image_version``, for these.
+        blocked: Why the others cannot be created, if ``earlier`` is unknown.
+        is_rollback: All VMs should have ``earlier``.
+    """
+
+    image_version: str = ""
+    allowed: int | None = None
+    earlier: PoolVersion | None = None
+    earlier_image_version: str = ""
+    blocked: Blocked | None = None
+    is_rollback: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class PlanningContext:
     """One fleet at one moment.
 
-    ``pools`` has the pool of each VM, ``serving`` whether it serves. ``adopting`` are the VMs to adopt,
-    ``replacing`` those that are being replaced, with the reason, ``remains`` VMs that are off and replaced, but cannot be deleted yet. ``fleet`` is as its scale set exists, and
-    ``differences`` says what the spec asks for and the set cannot have. ``unclaimed`` are VMs that probably belong to
-    the fleet but are not managed.
+    Attributes:
+        fleet: The spec, with the region and zones of its scale set.
+        observed: The observation.
+        memory: What the process remembers.
+        now: Time of the plan.
+        open_serials: Serial numbers whose VMs may still appear.
+        blockers: Why VMs must not be deleted.
+        topology: The zones or fault domains.
+        by_phase: The VMs by phase.
+        pools: The pool of each VM.
+        serving: Whether each VM serves.
+        health: Whether it would serve if it was not drained or being restarted.
+        marks: The marks on the scale set, by VM name.
+        adopting: VMs to adopt.
+        differences: What the spec asks for and the scale set cannot have.
+        unclaimed: VMs that probably belong to the fleet but are not managed.
+        remains: VMs that are off and replaced, but cannot be deleted yet.
+        replacing: VMs in whose place others are created, with the reason.
+        sources: What the new VMs of pools with a rollout are created from, by pool name.
     """
 
     fleet: Fleet
@@ -91,11 +129,14 @@ class PlanningContext:
     by_phase: MembersByPhase
     pools: Mapping[str, Pool]
     serving: Mapping[str, Answer]
+    health: Mapping[str, Answer]
+    marks: Mapping[str, Mark]
     adopting: tuple[Member, ...] = ()
     differences: tuple[str, ...] = ()
     unclaimed: tuple[Member, ...] = ()
     remains: tuple[Member, ...] = ()
     replacing: Mapping[str, Reason] = field(default_factory=dict)
+    sources: Mapping[str, Source] = field(default_factory=dict)
     results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this context. A changed copy starts without results."""
 
@@ -105,6 +146,26 @@ class PlanningContext:
             self.results[key] = compute()
         result: _Result = self.results[key]
         return result
+
+    def with_decisions(self, **decisions: Any) -> PlanningContext:
+        """Return a copy with ``remains``, ``replacing`` or ``sources``. Cached results do not depend on these, so they stay."""
+        copy = replace(self, **decisions)
+        copy.results.update(self.results)
+        return copy
+
+    def as_wanted(self, pool: Pool) -> Pool:
+        """Return a pool with the template and sizes that its VMs should have: after a rollback, the earlier ones."""
+        source = self.sources.get(pool.name)
+        if source is None or source.earlier is None or not source.is_rollback:
+            return pool
+        return replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
+
+    def since(self, member: Member) -> datetime:
+        """Return since when this process has seen a VM that does not certainly serve in its present phase."""
+        known = self.cached(
+            "since", lambda: {name: moment for name, _, moment in self.memory.not_serving_since}
+        )
+        return known.get(member.name, self.now)
 
     @property
     def size(self) -> int:
@@ -182,6 +243,7 @@ def build_context(
     pools = assign_pools(fleet, (*managed, *unclaimed), now)
     outside = tuple(member for member in managed if member.name not in pools)
     in_pools = tuple(member for member in managed if member.name in pools)
+    serving = {one.name: serves(one.instance, now) for one in managed}
     return PlanningContext(
         fleet=fleet,
         observed=observed,
@@ -196,7 +258,9 @@ def build_context(
             observed, in_pools, outside, pending_deletions.stuck_names(memory, now), now
         ),
         pools=pools,
-        serving={one.name: serves(one.instance, now) for one in managed},
+        serving=serving,
+        health=serving,
+        marks=marks.marks_by_name(observed),
         adopting=adopting,
         differences=differences,
         unclaimed=unclaimed,

@@ -17,11 +17,11 @@ from controller.core.cleanup import fleet_deletion
 from controller.core.model.observed import Removal
 from controller.core.model.phase import FAILED_OR_EVICTED, Phase, classify
 from controller.core.model.pools import assign_pools
+from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import read_open_serials
-from controller.core.model.steps import Prevented
-from controller.core.model.tags import APPROVED, LEAVING, SCALED_IN, parse_time
+from controller.core.model.tags import APPROVED, SCALED_IN, parse_time
 from controller.core.protection.deletion_blockers import find_deletion_blockers
-from controller.core.replace.marks import key_of, parse_marks
+from controller.core.records.marks import marks_by_name
 from controller.core.safety import approvals
 from controller.core.safety.limits import is_large_deletion, is_observe_only
 
@@ -78,9 +78,8 @@ def format_record(record: ScaleInRecord) -> str:
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     """Whether the spec asks for deletions now or after the hold time, so that the other fleets have to be known."""
-    return plan.requested_deletions > 0 or (
-        fleet_deletion.is_requested(fleet) and bool(observed.owned)
-    )
+    is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
+    return is_scale_in or (fleet_deletion.is_requested(fleet) and bool(observed.owned))
 
 
 def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: datetime) -> Removal:
@@ -177,9 +176,14 @@ def _count(observed: Observed, now: datetime) -> int:
 
 def _count_replaced(observed: Observed, now: datetime) -> int:
     """Count the VMs that are being replaced."""
-    marks = {mark.key for mark in parse_marks(_tags(observed).get(LEAVING)) if not mark.waits}
-    staying = (one for one in observed.owned if classify(one.instance, now) not in _NOT_STAYING)
-    return sum(key_of(one) in marks for one in staying)
+    marks = marks_by_name(observed)
+    replaced = {
+        name for name, mark in marks.items() if not mark.waits and mark.reason in REPLACEMENTS
+    }
+    return sum(
+        one.name in replaced and classify(one.instance, now) not in _NOT_STAYING
+        for one in observed.owned
+    )
 
 
 def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:

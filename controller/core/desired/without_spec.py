@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.desired.claims import is_approved
 from controller.core.model import manager, tags
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.safety.approvals import second_fleet_token
 
 if TYPE_CHECKING:

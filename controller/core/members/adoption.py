@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphans import all_members_present
 from controller.core.context.planning_context import once_per_context
+from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import is_copy
-from controller.core.model.steps import Reason, Tag
+from controller.core.model.steps import Tag
 from controller.core.model.tags import FLEET, SERIAL, SURPLUS, adoption_tags
 from controller.core.protection.locks import read_only_lock
 

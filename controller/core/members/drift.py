@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.steps import FieldDrift, MemberDrift
 from controller.core.model.tags import created_from
+from controller.core.records.versions import image_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -70,7 +71,14 @@ def _model(
     key = id(pool), id(document)
     if key not in compared:
         compared[key] = tuple(_compare("", pool.template.document, document))
-    return compared[key]
+    if not compared[key] or member.adopted or not member.instance.image_version:
+        return compared[key]
+    # Rollouts create VMs with the exact version of the image in place of ``latest``.
+    exact = image_of(pool.template, member.instance.image_version)
+    same = {
+        (f"storageProfile.imageReference.{name}", _plain(value)) for name, value in exact.items()
+    }
+    return tuple(one for one in compared[key] if (one.path, _plain(one.found)) not in same)
 
 
 def _compare(path: str, wanted: Json, found: Json) -> Iterator[FieldDrift]:

@@ -15,7 +15,8 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Blocked, Install, Prevented, Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Install, Operate
 from controller.core.model.tags import created_from
 from controller.core.protection.locks import describe_scope, read_only_lock
 from providers.base import Failure, PowerState, ProvisioningState
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.spec.values import Pool
+    from controller.spec.values import Pool, Template
     from providers.base import Document, Extension, Instance
 
 _DEFAULT_CODE = "VMExtensionProvisioningError"
@@ -60,11 +61,21 @@ _NONE_WANTED = ExtensionProgress(ExtensionState.COMPLETE)
 
 def template_extensions(pool: Pool) -> tuple[tuple[str, Document], ...]:
     """Return the name and ARM properties of each extension of a pool, in the order of installation."""
-    if "extensions" not in pool.template.document:
+    return extensions_in(pool.template)
+
+
+def extensions_of(pool: Pool, member: Member) -> tuple[tuple[str, Document], ...]:
+    """Return the extensions of the template that a VM was created from; those of its pool if that is unknown."""
+    return extensions_in(member.template or pool.template)
+
+
+def extensions_in(template: Template) -> tuple[tuple[str, Document], ...]:
+    """Return the name and ARM properties of each extension of a template, in the order of installation."""
+    if "extensions" not in template.document:
         return ()
     return tuple(
         (name, properties)
-        for row in mappings_in(pool.template.document, "extensions")
+        for row in mappings_in(template.document, "extensions")
         if isinstance(name := row.get("name"), str)
         and isinstance(properties := row.get("properties"), Mapping)
     )
@@ -73,14 +84,14 @@ def template_extensions(pool: Pool) -> tuple[tuple[str, Document], ...]:
 def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     """Return the progress of a VM with the extensions of its pool.
 
-    For a VM with an earlier template it is unknown, because the extensions of that template are not stored.
+    For a VM with an earlier template it is unknown, unless that template is stored.
     """
-    wanted = template_extensions(pool)
+    wanted = extensions_of(pool, member)
     if not wanted or member.adopted:
         return _NONE_WANTED
     shown = member.instance.extensions
     is_older = member.fingerprint is not None and not created_from(
-        pool.template, member.fingerprint
+        member.template or pool.template, member.fingerprint
     )
     if shown is None or is_older:
         return ExtensionProgress(ExtensionState.UNKNOWN)
@@ -122,7 +133,7 @@ def install(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each running VM that lacks an extension, and list VMs with an installation in progress."""
     excluded = {
         member.name for member in (*draft.deleted, *context.adopting, *context.by_phase.creating)
-    }
+    } | {step.instance for step in draft.steps if isinstance(step, Operate)}
     for member in context.by_phase.staying:
         if member.name in excluded:
             continue
@@ -142,7 +153,7 @@ def _add_install(
         detail = f"{lock.level} lock {describe_scope(ref, lock.scope)} prevents the installation of {progress.extension}"
         draft.blocked.append(Blocked(Prevented.LOCKED, detail, member.name))
         return
-    total = len(template_extensions(context.pools[member.name]))
+    total = len(extensions_of(context.pools[member.name], member))
     number = progress.installed + 1
     why = f"{progress.extension} is missing (extension {number} of {total} in the template)"
     draft.steps.append(Install(member.name, progress.extension, Reason.EXTENSION_MISSING, why))

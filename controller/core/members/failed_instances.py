@@ -28,7 +28,8 @@ from controller.core.model.phase import (
     is_surely_off,
     surely_never_ran,
 )
-from controller.core.model.steps import Blocked, Delete, Prevented, Reason, Tag, Victim
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, Tag, Victim
 from controller.core.model.tags import HOLD
 from controller.core.protection.locks import read_only_lock
 from controller.core.safety import limits

@@ -5,12 +5,15 @@ from __future__ import annotations
 from itertools import count
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import Source
 from controller.core.members import failed_instances
 from controller.core.model import serials
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import member_name, serial_of
-from controller.core.model.steps import Create, Reason, Reservation
+from controller.core.model.steps import Create, Reservation
 from controller.core.model.tags import REPLACES
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
+from controller.core.records.versions import digest_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -140,6 +143,8 @@ def _create(
 ) -> Create:
     kind, cell = context.topology.kind, choice.cell
     inner = cell.domain if kind == FAULT_DOMAIN else cell.fault_domain
+    source = context.sources.get(pool.name, Source())
+    earlier = source.earlier if choice.is_earlier else None
     return Create(
         instance=name[0],
         pool=pool.name,
@@ -148,8 +153,10 @@ def _create(
         size=choice.size.name,
         priority=choice.cell.priority,
         reason=_reason(context, replaced),
-        why=choice.why,
+        why=f"{choice.why}; it gets the last proven template" if earlier else choice.why,
         runner_up=choice.runner_up,
         replaces=replaced.name if replaced else None,
         retry=name[1],
+        version=digest_of(earlier) if earlier else "",
+        image_version=source.earlier_image_version if earlier else source.image_version,
     )

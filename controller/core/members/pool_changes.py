@@ -10,7 +10,8 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer, depends_on_unknown_power
-from controller.core.model.steps import Blocked, Delete, Prevented, Reason, Tag, Victim
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, Tag, Victim
 from controller.core.model.tags import POOL
 from controller.core.protection.locks import read_only_lock
 from controller.core.safety.quorum import voting_group

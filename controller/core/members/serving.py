@@ -8,11 +8,15 @@ from typing import TYPE_CHECKING
 from controller.core.members.extensions import (
     ExtensionState,
     extension_progress,
-    template_extensions,
+    extensions_in,
 )
 from controller.core.model.phase import Answer, serves
+from controller.core.model.reasons import Reason
+from controller.core.records import marks
+from controller.core.records.versions import known_templates
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -30,17 +34,37 @@ def member_serves(pool: Pool, member: Member, now: datetime) -> Answer:
     return answer
 
 
-def with_extensions(context: PlanningContext) -> PlanningContext:
-    """Return the context with answers that take extensions into account."""
-    if not any(template_extensions(pool) for pool in context.fleet.pools):
+def with_serving(context: PlanningContext) -> PlanningContext:
+    """Return the context with answers that take extensions, drains and restarts into account."""
+    health, out = _health(context), marks.out_of_service(context.observed)
+    if health is context.health and not out:
         return context
+    serving = {**health, **dict.fromkeys(out - _counted_by_scale_in(context), Answer.NO)}
+    return replace(context, health=health, serving=serving)
+
+
+def _counted_by_scale_in(context: PlanningContext) -> set[str]:
+    """Return drained VMs that count as serving, so that the scale-in decides again whether it can do without them.
+
+    VMs that are being put back count, too, if the scale-in takes no further VM. Otherwise it would exchange the two for ever.
+    """
+    marks = context.marks if context.fleet.drain else {}
+    chosen = {
+        name
+        for name, mark in marks.items()
+        if mark.reason is Reason.SCALE_IN and context.blockers.may_delete(name)
+    }
+    if not chosen or len(chosen) < context.surplus().total():
+        return chosen
+    return chosen | {name for name, mark in marks.items() if mark.reason is Reason.DRAIN_ENDED}
+
+
+def _health(context: PlanningContext) -> Mapping[str, Answer]:
+    if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
+        return context.health
     members = (*context.by_phase.live, *context.by_phase.deleting, *context.by_phase.stuck_deleting)
-    return replace(
-        context,
-        serving=dict(context.serving)
-        | {
-            member.name: member_serves(context.pools[member.name], member, context.now)
-            for member in members
-            if member.name in context.pools
-        },
-    )
+    return dict(context.health) | {
+        member.name: member_serves(context.pools[member.name], member, context.now)
+        for member in members
+        if member.name in context.pools
+    }

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING
 from controller.core.members.extensions import (
     ExtensionState,
     extension_progress,
-    template_extensions,
+    extensions_in,
 )
 from controller.core.model.serials import serial_of
 from controller.core.model.set_up import format_set_up, has_failed_extension
 from controller.core.model.steps import Install
 from controller.core.model.tags import SET_UP
+from controller.core.records.versions import known_templates
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -25,7 +26,7 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
 
     To save writes, it changes only when no installation is in progress. It must exist before the first VM is created.
     """
-    if not any(template_extensions(pool) for pool in context.fleet.pools):
+    if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
         return ""
     created = [one for one in context.observed.owned if not one.adopted and serial_of(one.name)]
     done = {one.name for one in created if one.set_up or _has_all(context, one)}

@@ -52,7 +52,8 @@ class HookCall:
 class HookAnswer:
     """The answer to a call. ``message`` is one short line for people.
 
-    The hook counts as done when it has answered so for ``quiet_seconds``. ``done_since`` is set by the planner.
+    The hook counts as done when it has answered so for ``quiet_seconds``. ``done_since`` and ``observed_at``, which identifies the pass, are set
+    when the answer is remembered.
     """
 
     call: HookCall
@@ -61,3 +62,4 @@ class HookAnswer:
     message: str = ""
     quiet_seconds: int = 0
     done_since: datetime | None = None
+    observed_at: datetime | None = None

@@ -8,9 +8,12 @@ from typing import TYPE_CHECKING
 from controller.core.model.tags import ADOPTED, SERIAL
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from datetime import datetime
 
-    from controller.spec.values import Hold
+    from controller.core.model.hooks import HookAnswer
+    from controller.core.model.phase import Phase
+    from controller.spec.values import Action, Hold, PoolVersion, Template
     from providers.base import Catalog, Instance, Lock, OrphanedResource, Priority, ScaleSet
 
 
@@ -41,6 +44,7 @@ class Member:
     ``owned`` is False for VMs that Evenkeel does not manage and never changes. ``listed`` is False if the VM was
     found only by reading it by name, because the list did not contain it yet. ``fingerprint`` identifies the
     template of the VM; None is unknown and counts as up to date. ``set_up``: it has had all extensions of its template.
+    ``template`` is the one with its fingerprint, if that is among the stored ones.
     """
 
     instance: Instance
@@ -51,6 +55,7 @@ class Member:
     deletion_cost: int = 0
     listed: bool = True
     set_up: bool = False
+    template: Template | None = field(default=None, repr=False, compare=False)
     name: str = field(init=False, repr=False, compare=False)
     """The name of the VM, which is also its instance ID. It is no property, because a plan reads it a hundred times."""
 
@@ -99,6 +104,35 @@ class FailedDelete:
 
 
 @dataclass(frozen=True, slots=True)
+class FailedRequest:
+    """An operation on a VM, or a change of a backend pool, that certainly was not made.
+
+    ``subject`` is the name of the VM, or the id of the pool in lower case. It may be requested again at ``until``.
+    ``is_refusal``: Azure refused it; otherwise it was not sent or had to wait. ``is_forbidden``: the identity lacks the right.
+    """
+
+    subject: str
+    action: Action
+    at: datetime
+    until: datetime
+    detail: str = ""
+    is_refusal: bool = False
+    is_forbidden: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class BackendPool:
+    """Whether a backend pool may send new connections to each VM in it, by name.
+
+    If ``error`` is set, that is unknown. ``is_lasting``: the pool cannot be read at all, for example without the right.
+    """
+
+    enabled: Mapping[str, bool]
+    error: str = ""
+    is_lasting: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Memory:
     """What a process remembers about a fleet from earlier passes and cannot read from Azure.
 
@@ -119,7 +153,16 @@ class Memory:
         owned_by_deleted: ARM ids in lower case of NICs and disks that Azure deletes together with a VM, as read immediately
             before this process deleted the VM, with the name of that VM.
         failed_deletes: VMs whose deletion failed after Azure had accepted it.
-        unhealthy_since: When each VM that is unhealthy was first observed as such.
+        not_serving_since: The phase of each VM that does not certainly serve, and when it was first observed in it.
+        outages: When each outage of ``Plan.outages`` was last seen.
+        hook_answers: The latest answers of hooks.
+        failed_requests: Operations and changes of backend pools that were not made.
+        versions: Templates and sizes that the pools have or had; None before the store has been read.
+        stored_versions: Digests of those that are in the store.
+        versions_read_at: When the store was last read.
+        store_error: Why the store could not be read or written then; empty if it could.
+        images: Whether each image exists, and when that was read.
+        tagged: VMs that were given the tags of the spec, with a digest of these tags and the time.
         answered_creates: Names of open serial numbers that this process reserved and whose requests were all
             answered, so that none can arrive late.
         answered_reservation: The time of the reservation on the scale set for which that is known.
@@ -139,8 +182,17 @@ class Memory:
     answered_creates: tuple[str, ...] = ()
     owned_by_deleted: tuple[tuple[str, str], ...] = ()
     failed_deletes: tuple[FailedDelete, ...] = ()
-    unhealthy_since: tuple[tuple[str, datetime], ...] = ()
     answered_reservation: datetime | None = None
+    not_serving_since: tuple[tuple[str, Phase, datetime], ...] = ()
+    outages: tuple[tuple[str, datetime], ...] = ()
+    hook_answers: tuple[HookAnswer, ...] = ()
+    failed_requests: tuple[FailedRequest, ...] = ()
+    versions: tuple[PoolVersion, ...] | None = field(default=None, repr=False)
+    stored_versions: frozenset[str] = frozenset()
+    versions_read_at: datetime | None = None
+    store_error: str = ""
+    images: tuple[tuple[str, bool | None, datetime], ...] = ()
+    tagged: tuple[tuple[str, str, datetime], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +225,10 @@ class Observed:
         clock_since: As in ``Memory``.
         others: The removals of other fleets. They are read only if this one is to lose VMs.
         same_name: Scale sets of fleets with this name that no spec names. A daemon reads them before it creates one.
+        versions: Templates and sizes that the pools have or had, for rollbacks and changes in place.
+        versions_error: Why stored ones that the scale set refers to could not be read; empty if they could.
+        backend_pools: Backend pools of the templates by id in lower case. They are read only while VMs are marked.
+        missing_images: Images in use that no longer exist.
     """
 
     observed_at: datetime
@@ -188,6 +244,10 @@ class Observed:
     clock_since: datetime | None = None
     others: tuple[Removal, ...] = ()
     same_name: tuple[str, ...] = ()
+    versions: tuple[PoolVersion, ...] = field(default=(), repr=False)
+    versions_error: str = ""
+    backend_pools: Mapping[str, BackendPool] = field(default_factory=dict)
+    missing_images: frozenset[str] = frozenset()
 
     @property
     def owned(self) -> tuple[Member, ...]:

@@ -50,8 +50,10 @@ def update_members(
     """
     listed = {member.name.lower() for member in observed.members if member.listed}
     read = {name.lower() for name in (*names, *(one.name for one in found.instances))}
+    templates = {member.fingerprint: member.template for member in observed.members}
     fresh = tuple(
-        replace(member, listed=member.name.lower() in listed) for member in _members(ref, found)
+        replace(one, listed=one.name.lower() in listed, template=templates.get(one.fingerprint))
+        for one in _members(ref, found)
     )
     others = tuple(member for member in observed.members if member.name.lower() not in read)
     members = tuple(sorted(others + fresh, key=lambda member: member.name))

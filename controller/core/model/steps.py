@@ -1,75 +1,20 @@
-"""The parts of a plan: steps with their reasons, blocked changes, and the spread before and after.
-
-Plans, events, conditions, log lines and the status page use the same reasons.
-"""
+"""The parts of a plan: steps with their reasons, blocked changes, and the spread before and after."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from enum import StrEnum
 from typing import TYPE_CHECKING, TypeAlias
+
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from datetime import datetime
 
-    from providers.base import Priority
-
-
-class Reason(StrEnum):
-    """Why a step is in the plan."""
-
-    SET_MISSING = "SetMissing"
-    SCALE_OUT = "ScaleOut"
-    SCALE_IN = "ScaleIn"
-    FAILED_CREATE = "FailedCreate"
-    EVICTED = "Evicted"
-    ADOPT = "Adopt"
-    ALL_STOPPED = "AllStopped"
-    POOL_CHANGED = "PoolChanged"
-    POOL_REMOVED = "PoolRemoved"
-    TOMBSTONE = "Tombstone"
-    TOMBSTONE_CANCELLED = "TombstoneCancelled"
-    EXTENSION_MISSING = "ExtensionMissing"
-    LEFT_OVER = "LeftOver"
-    ASKED = "Asked"
-    DRIFTED = "Drifted"
-    UNHEALTHY = "Unhealthy"
-
-
-class Prevented(StrEnum):
-    """Why a wanted change is not in the plan."""
-
-    LOCKED = "Locked"
-    LOCKS_UNREADABLE = "LocksUnreadable"
-    HELD = "Held"
-    PROTECTED = "Protected"
-    QUORUM = "Quorum"
-    AVAILABILITY = "Availability"
-    OPEN_SERIAL = "OpenSerial"
-    NO_CAPACITY = "NoCapacity"
-    NOT_OFFERED = "NotOffered"
-    QUOTA = "Quota"
-    SPREAD = "Spread"
-    DOMAIN_CAP = "DomainCap"
-    SET_LIMIT = "SetLimit"
-    OVERSHOOT = "Overshoot"
-    MELTDOWN = "Meltdown"
-    MAX_DELETE = "MaxDelete"
-    APPROVAL = "Approval"
-    NOT_OURS = "NotOurs"
-    UNKNOWN_MEMBER = "UnknownMember"
-    UNIFORM_SET = "UniformSet"
-    OTHER_CONTROLLER = "OtherController"
-    NO_OUTBOUND = "NoOutbound"
-    NETWORK_MISSING = "NetworkMissing"
-    BASIC_LOAD_BALANCER = "BasicLoadBalancer"
-    SUBNET_FULL = "SubnetFull"
-    SUSPENDED = "Suspended"
-    TOMBSTONE_HOLD = "TombstoneHold"
-    STUCK = "Stuck"
-    PROBING = "Probing"
-    POWER_UNKNOWN = "PowerUnknown"
+    from controller.core.model.disruptions import Disruption, PoolRollout
+    from controller.core.model.hooks import HookCall
+    from controller.spec.values import Action
+    from providers.base import Operation, Priority
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +32,8 @@ class Create:
     """Create one VM under a name that was never used.
 
     ``runner_up`` describes the second-best domain; it is empty if there was no choice. ``retry`` is True if the name
-    was reserved in an earlier pass and its VM does not exist yet.
+    was reserved in an earlier pass and its VM does not exist yet. ``version`` identifies an earlier template and its sizes, if the VM is not
+    created from those of the spec. ``image_version`` is used in place of ``latest``.
     """
 
     instance: str
@@ -101,6 +47,8 @@ class Create:
     runner_up: str = ""
     replaces: str | None = None
     retry: bool = False
+    version: str = ""
+    image_version: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,9 +74,6 @@ def requested_deletions(deletes: Iterable[Delete]) -> int:
     wanted = (one for one in deletes if not one.inferred and one.reason not in REPLACEMENTS)
     return sum(len(one.victims) for one in wanted)
 
-
-REPLACEMENTS = frozenset({Reason.ASKED, Reason.DRIFTED, Reason.UNHEALTHY})
-"""Reasons to replace VMs that may still serve."""
 
 NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
 """Reasons of deletions that wait until a needed approval is given. Failed VMs are deleted without one."""
@@ -190,22 +135,32 @@ class Sweep:
         return self.leftover.rpartition("/")[2]
 
 
-Step: TypeAlias = EnsureSet | Create | Delete | Tag | MarkSet | DeleteSet | Install | Sweep
+@dataclass(frozen=True, slots=True)
+class Operate:
+    """Restart, redeploy, patch or update a VM that stays. ``what`` names the request, which may contain secrets."""
+
+    instance: str
+    action: Action
+    what: str
+    reason: Reason
+    why: str
+    request: Operation = field(repr=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
-class Blocked:
-    """A wanted change that is blocked.
+class Traffic:
+    """Stop new connections from the backend pools of load balancers to a VM, or allow them again."""
 
-    ``until`` is when it may be tried again; None if that is unknown. ``optional``: no other change waits for it,
-    because the VM does not run and is replaced, or a rollout skips it.
-    """
+    instance: str
+    backend_pools: tuple[str, ...]
+    stops: bool
+    reason: Reason
+    why: str
 
-    reason: Prevented
-    detail: str
-    instance: str | None = None
-    until: datetime | None = None
-    optional: bool = False
+
+Step: TypeAlias = (
+    EnsureSet | Create | Delete | Tag | MarkSet | DeleteSet | Install | Sweep | Operate | Traffic
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -294,30 +249,6 @@ class Reservation:
 
 
 @dataclass(frozen=True, slots=True)
-class PoolRollout:
-    """How far the rollout of one pool is.
-
-    ``updated`` counts its VMs that are up to date, ``outdated`` those to replace; adopted VMs are neither.
-    ``waits`` says why no other VM is replaced right now; empty if one is. ``until`` is when it continues, if its new VMs keep
-    serving. ``idle``: its outdated VMs are only reported. ``held``: it is paused or suspended, or its last VMs are protected.
-    ``stuck``: a new VM has not served for long, or too many VMs are unhealthy, and a person must find out why.
-    """
-
-    pool: str
-    state: str
-    step: int
-    steps: int
-    updated: int
-    outdated: int
-    desired: int
-    waits: str = ""
-    until: datetime | None = None
-    idle: bool = False
-    held: bool = False
-    stuck: bool = False
-
-
-@dataclass(frozen=True, slots=True)
 class Plan:
     """What one pass changes in one fleet, and why.
 
@@ -349,9 +280,13 @@ class Plan:
         later: Creations and deletions of later passes, as far as they were forecast.
         leaving: New value of the scale set's tag ``evenkeel-leaving``; None if it stays as it is.
         replacing: VMs that are being replaced, and are deleted when enough others serve.
-        waiting: Those of them that still serve because too few others do.
+        waiting: What each VM waits for whose replacement, drain or restart has begun.
         to_replace: VMs that are replaced later, because only a few are at a time.
-        to_repair: Unhealthy VMs that repair replaces unless they recover, each with the earliest time.
+        disruptions: All VMs that are to be replaced, drained, restarted or changed in place, now or later.
+        substituted: VMs that do not count towards their pools, so that others are created beside them.
+        hook_calls: The hooks to call before the plan is made again.
+        records: New values of other tags of the scale set, by name. An empty one removes the tag.
+        outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
         broken_successors: VMs that have not served for long, so that those which they should replace are kept.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
@@ -388,12 +323,16 @@ class Plan:
     replacing: tuple[str, ...] = ()
     waiting: tuple[Blocked, ...] = ()
     to_replace: tuple[str, ...] = ()
-    to_repair: tuple[tuple[str, datetime], ...] = ()
     broken_successors: tuple[str, ...] = ()
     rollout: str | None = None
     rolling: tuple[str, ...] = ()
     rollouts: tuple[PoolRollout, ...] = ()
     released: bool = False
+    disruptions: tuple[Disruption, ...] = ()
+    substituted: tuple[str, ...] = ()
+    hook_calls: tuple[HookCall, ...] = ()
+    records: tuple[tuple[str, str], ...] = ()
+    outages: tuple[str, ...] = ()
 
     @property
     def creates(self) -> tuple[Create, ...]:
@@ -411,6 +350,16 @@ class Plan:
         return tuple(step for step in self.steps if isinstance(step, Install))
 
     @property
+    def operations(self) -> tuple[Operate, ...]:
+        """The restarts and other operations on VMs that stay."""
+        return tuple(step for step in self.steps if isinstance(step, Operate))
+
+    @property
+    def traffic(self) -> tuple[Traffic, ...]:
+        """The changes of load balancers."""
+        return tuple(step for step in self.steps if isinstance(step, Traffic))
+
+    @property
     def sweeps(self) -> tuple[Sweep, ...]:
         """The steps for orphaned resources."""
         return tuple(step for step in self.steps if isinstance(step, Sweep))
@@ -422,9 +371,9 @@ class Plan:
 
     @property
     def continues_at(self) -> tuple[datetime, ...]:
-        """The times that rollouts and repairs wait for."""
-        rollouts = (one.until for one in self.rollouts if one.until)
-        return (*rollouts, *(due for _, due in self.to_repair))
+        """The times that rollouts, drains and repairs wait for."""
+        ends = {one.waits.until for one in self.disruptions if one.waits and one.is_outstanding}
+        return tuple(sorted(filter(None, ends | {one.until for one in self.rollouts})))
 
     @property
     def awaits_approval(self) -> bool:
@@ -453,6 +402,14 @@ class Plan:
     def requested_deletions(self) -> int:
         """Number of VMs to delete because the spec asks for fewer. Replaced ones do not count."""
         return requested_deletions(self.deletes)
+
+    @property
+    def draining_for_scale_in(self) -> tuple[str, ...]:
+        """The VMs that a scale-in deletes when they are drained."""
+        reasons = {Reason.SCALE_IN, Reason.POOL_REMOVED}
+        return tuple(
+            one.instance for one in self.disruptions if one.reason in reasons and one.waits
+        )
 
     @property
     def victims(self) -> tuple[str, ...]:

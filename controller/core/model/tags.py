@@ -13,7 +13,7 @@ from datetime import MAXYEAR, UTC, datetime, timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import REPLACEMENTS
+from controller.core.model.reasons import REPLACEMENTS
 from controller.spec.values import Hold
 
 if TYPE_CHECKING:
@@ -49,11 +49,15 @@ MANAGER = "evenkeel-manager"
 LEAVING = "evenkeel-leaving"
 REPLACES = "evenkeel-replaces"
 ROLLOUT = "evenkeel-rollout"
+OPERATIONS = "evenkeel-operation"
+DISRUPTIONS = "evenkeel-disruptions"
 
 RELEASED = "none"
 """The value of the owner tag of a VM that a person has taken out of its fleet."""
 VALUE_LIMIT = 256
 """Azure's maximum length of a tag value."""
+TAG_LIMIT = 50
+"""Azure's maximum number of tags on a resource."""
 COST_LIMIT = 2**31 - 1
 FIRST_COUNT = 1000
 """Approval counters of scale sets that were created without one start at 0 and stay below this."""
@@ -69,10 +73,10 @@ def owner_mark(ref: ScaleSetRef) -> str:
 
 def created_from(template: Template, fingerprint: str | None) -> bool:
     """Whether a VM or disk with this fingerprint in its tag was created from the template."""
-    return fingerprint is not None and fingerprint in {
-        template.fingerprint,
-        template.exact_fingerprint,
-    }
+    return fingerprint is not None and (
+        fingerprint in (template.fingerprint, template.exact_fingerprint)
+        or fingerprint in template.earlier_fingerprints
+    )
 
 
 def is_owned(ref: ScaleSetRef, tags: Mapping[str, str]) -> bool:

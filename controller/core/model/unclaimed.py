@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.phase import Phase, classify
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.snapshots import is_copy
-from controller.core.model.steps import Blocked, Prevented
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

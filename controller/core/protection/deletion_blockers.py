@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import HOLD, parse_hold
 from controller.core.protection import suspension
 from controller.core.protection.locks import MemberLocks, describe_scope, scale_set_deletion_lock
@@ -76,6 +76,14 @@ def find_deletion_blockers(
 def scale_set_hold(observed: Observed) -> Hold | None:
     """The hold in the tags of the scale set, which applies to all its VMs."""
     return parse_hold(observed.scale_set.tags.get(HOLD)) if observed.scale_set else None
+
+
+def hold_of(
+    fleet: Fleet, observed: Observed, member: Member, now: datetime
+) -> DeletionBlocker | None:
+    """The hold that applies to a VM, from its tags, those of the scale set, or the spec."""
+    by_spec = (hold for name, hold in fleet.holds.items() if name.lower() == member.name.lower())
+    return _held((member.hold, *by_spec, scale_set_hold(observed)), now)
 
 
 def scale_set_blocker(ref: ScaleSetRef, observed: Observed, now: datetime) -> Blocked | None:

@@ -1,14 +1,10 @@
-"""Suspensions of single processes of a fleet, such as creations or deletions, for a limited time.
-
-Creations, deletions, rollouts, repair and the cleanup of orphaned resources stop while they are suspended. Rebalancing can be
-suspended too, but this version does not do it.
-"""
+"""Suspensions of single processes of a fleet, such as creations or deletions, for a limited time."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
@@ -23,11 +19,10 @@ _NAMES = {
     Process.DRIFT: "the replacement of outdated VMs",
     Process.REPAIR: "repair",
     Process.REBALANCE: "rebalancing",
+    Process.MAINTENANCE: "maintenance",
     Process.SWEEP: "cleanup of orphaned resources",
 }
 _PLURAL = frozenset({Process.CREATE, Process.DELETE})
-NOT_IMPLEMENTED = frozenset({Process.REBALANCE})
-"""Processes that this version does not have."""
 
 SUSPENDED_FLEET = "the fleet is suspended by its spec: it is observed but not changed"
 
@@ -57,7 +52,5 @@ def notes(fleet: Fleet, now: datetime) -> Iterator[str]:
         end = f"{one.until:%Y-%m-%d %H:%M} UTC"
         if one.until <= now:
             yield f"the suspension of {_NAMES[one.process]} by {one.owner} ended at {end}; remove it from the spec"
-        elif one.process in NOT_IMPLEMENTED:
-            yield f"{describe(one)}, until {end}; this has no effect in this version"
         else:
             yield f"{describe(one)}, until {end}"

@@ -1,169 +1,303 @@
-"""Chooses the VMs that are replaced next, and writes them into the tag with the marks."""
+"""Gives the places in the budget to candidates. Work on a VM begins when an observation has shown its mark."""
 
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
+from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.candidates.candidate import Effect, present_marks
+from controller.core.candidates.order import STATE_RANK, in_order
+from controller.core.candidates.table import URGENCY, find_candidates
 from controller.core.context.planning_context import once_per_context
+from controller.core.model import tags
 from controller.core.model.phase import Answer
-from controller.core.model.steps import Reason
-from controller.core.model.tags import LEAVING, VALUE_LIMIT
-from controller.core.protection import suspension
-from controller.core.replace import repair, rollout
-from controller.core.replace.budget import budget_of
-from controller.core.replace.marks import Mark, format_marks, key_of, parse_marks
-from controller.core.safety import limits
-from controller.spec.values import Process
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.records import values
+from controller.core.records.marks import format_marks, key_of, read_marks
+from controller.core.records.pace import read_pace
+from controller.core.safety.budget import budget_of, fleet_budget
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-
+    from controller.core.candidates.candidate import Candidate
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.core.records.marks import Mark
+
+DRAIN_STUCK_AFTER = timedelta(hours=24)
+"""A drain that is overdue for this long no longer uses the budget."""
+
+_OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
+_OTHER_TAGS = 16
+"""How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
+_FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
+_STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
+_NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
+_NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
 
-@once_per_context
-def present_marks(context: PlanningContext) -> tuple[Mark, ...]:
-    """Return the marks in the tag."""
-    scale_set = context.observed.scale_set
-    return parse_marks(scale_set.tags.get(LEAVING)) if scale_set else ()
+@dataclass(frozen=True, slots=True)
+class Work:
+    """A candidate whose mark was observed."""
+
+    candidate: Candidate
+    mark: Mark
+
+    @property
+    def member(self) -> Member:
+        """The VM."""
+        return self.candidate.member
 
 
-@once_per_context
-def new_tag_value(context: PlanningContext) -> str | None:
-    """Return the new value of the tag with the marks; None if it stays as it is.
+@dataclass(slots=True)
+class Selection:
+    """The candidates of one pass.
 
-    Marks whose VM or reason no longer exists are removed. If a VM must not be deleted any more, its mark waits, and another VM
-    is replaced first.
+    Attributes:
+        active: Work that continues, in the order in which VMs may be taken out of service.
+        new: Candidates that are marked in this pass.
+        pending: Candidates that wait, each with the reason.
+        resting: Marks that only record something.
     """
-    if context.fleet.absent or limits.is_observe_only(context.fleet):
-        return None
-    before, found = present_marks(context), _found(context)
-    if not before and not found:
-        return None
-    by_key = {key_of(one): one for one in context.by_phase.live if one.owned}
-    # Marks of newer versions stay as they are.
-    kept = [
-        mark
-        for mark in before
-        if mark.reason is None
-        or (mark.key in by_key and (mark.reason is Reason.ASKED or mark.key in found))
-    ]
-    known = {mark.key for mark in kept}
-    kept += [Mark(key, reason, waits=True) for key, reason in found.items() if key not in known]
-    started = set(_first_in_line(context, by_key, kept))
-    # Only requests must be stored while they wait. Other reasons are found again in the next pass.
-    after = [
-        mark if mark.reason is None else replace(mark, waits=mark.key not in started)
-        for mark in kept
-        if mark.key in started or mark.reason in {None, Reason.ASKED}
-    ]
-    text = format_marks(after)
-    if len(text) > VALUE_LIMIT:
-        text = text[: VALUE_LIMIT + 1].rpartition(" ")[0]
-    return None if text == format_marks(before) else text
+
+    active: list[Work] = field(default_factory=list)
+    new: list[Candidate] = field(default_factory=list)
+    pending: list[tuple[Candidate, Blocked]] = field(default_factory=list)
+    resting: list[Work] = field(default_factory=list)
+
+
+def is_committed(mark: Mark) -> bool:
+    """Whether a VM was taken out of service or is being changed, so that the work keeps its place."""
+    return mark.acted_at is not None or (mark.drained_at is not None and not mark.stays_drained)
+
+
+def is_overdue(context: PlanningContext, mark: Mark) -> bool:
+    """Whether a drain has not ended a day after its deadline."""
+    drain = context.fleet.drain
+    if drain is None or mark.drained_at is None or mark.acted_at or mark.stays_drained:
+        return False
+    return (
+        context.now
+        >= mark.drained_at + timedelta(minutes=drain.timeout_minutes) + DRAIN_STUCK_AFTER
+    )
 
 
 @once_per_context
-def find_waiting(context: PlanningContext) -> tuple[str, ...]:
-    """Return the VMs whose replacement was requested, but that are not replaced yet."""
-    value = new_tag_value(context)
-    after = present_marks(context) if value is None else parse_marks(value)
-    if not any(mark.waits for mark in after):
-        return ()
-    by_key = {key_of(one): one.name for one in context.by_phase.live if one.owned}
-    return tuple(
-        by_key[mark.key] for mark in after if mark.reason and mark.waits and mark.key in by_key
+def select(context: PlanningContext) -> Selection:
+    """Decide which work continues, which begins, and which waits."""
+    candidates, marks = find_candidates(context), present_marks(context)
+    found = Selection()
+    if not candidates:
+        return found
+    in_line: list[Member] = []
+    for name, one in candidates.items():
+        has_begun = one.has_begun(marks.get(name))
+        if one.effect is Effect.RESTS and name in marks:
+            found.resting.append(Work(one, marks[name]))
+        elif one.obstacle and (one.effect >= Effect.FORBIDS or not has_begun):
+            found.pending.append((one, one.obstacle))
+        else:
+            in_line.append(one.member)
+    places = _Places(context)
+    for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
+        one, mark = candidates[member.name], marks.get(member.name)
+        work = Work(one, mark) if mark and one.has_begun(mark) else None
+        if obstacle := places.take(one, work):
+            found.pending.append((one, obstacle))
+        elif work:
+            found.active.append(work)
+        else:
+            found.new.append(one)
+    return found
+
+
+def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
+    """A VM in a worse state, or a person's request, takes the place of one that is not yet out of service."""
+    mark = present_marks(context).get(one.member.name)
+    has_begun = one.has_begun(mark)
+    # The next attempt of a repair continues the previous one.
+    continues = mark is not None and is_committed(mark) and (has_begun or mark.reason is one.reason)
+    return (
+        not (continues and has_begun),
+        STATE_RANK[context.health[one.member.name]],
+        not continues,
+        one.reason is not Reason.ASKED,
+        one.effect is Effect.HALTS,
+        not has_begun,
+        not (mark and mark.restoring),
+        URGENCY[one.reason],
     )
 
 
-def by_urgency(
-    context: PlanningContext,
-    members: Iterable[Member],
-    waits: Callable[[Member], bool] = lambda _: False,
-) -> list[Member]:
-    """Return VMs in the order in which they are replaced: by whether they serve, then evenly from all domains."""
-    order = (Answer.NO, Answer.UNKNOWN, Answer.YES)
-    left = context.domains(context.by_phase.staying)
-    groups: dict[tuple[int, bool], dict[str, list[Member]]] = {}
-    for one in sorted(members, key=lambda one: one.name, reverse=True):
-        group = groups.setdefault((order.index(context.serving[one.name]), waits(one)), {})
-        group.setdefault(context.topology.domain_of(one), []).append(one)
-    found: list[Member] = []
-    for _, domains in sorted(groups.items(), key=lambda group: group[0]):
-        while domains:
-            # The fullest domain comes first, so that the spread stays even when several are replaced together.
-            fullest = min(domains, key=lambda name: (-left[name], domains[name][-1].name))
-            found.append(domains[fullest].pop())
-            left[fullest] -= 1
-            if not domains[fullest]:
-                del domains[fullest]
-    return found
-
-
-def _found(context: PlanningContext) -> dict[str, Reason]:
-    """Return the VMs that should be replaced automatically, by their keys."""
-    if not (context.fleet.update.rolling or context.fleet.repair):
-        return {}
-    marked = {mark.key for mark in present_marks(context) if mark.reason is Reason.UNHEALTHY}
-    unhealthy = [key_of(one) for one in repair.find_unhealthy(context)]
-    # A marked VM is replaced until it serves again.
-    unhealthy += [
-        key_of(one)
-        for one in context.by_phase.staying
-        if context.fleet.repair
-        and key_of(one) in marked
-        and repair.is_certainly_unhealthy(context, one)
-    ]
-    outdated = dict.fromkeys(_outdated(context), Reason.DRIFTED)
-    return outdated | dict.fromkeys(unhealthy, Reason.UNHEALTHY)
-
-
-def _outdated(context: PlanningContext) -> dict[str, Member]:
-    """Return the VMs that a rollout may replace in its present step, by their keys."""
-    found: dict[str, Member] = {}
-    progress = rollout.advance(context)
-    marked = {mark.key for mark in present_marks(context) if not mark.waits}
-    for pool in context.fleet.pools:
-        if pool.name not in progress:
-            continue
-        old = {key_of(one): one for one in rollout.outdated(context, pool, progress[pool.name])}
-        count = rollout.may_mark(context, pool, progress[pool.name])
-        started = {key: one for key, one in old.items() if key in marked}
-        found |= started
-        if not rollout.obstacle(context, pool, progress[pool.name]):
-            others = [
-                one
-                for key, one in old.items()
-                if key not in started and context.blockers.may_delete(one.name)
-            ]
-            chosen = by_urgency(context, others)[: max(0, count - len(started))]
-            found |= {key_of(one): one for one in chosen}
-    return found
-
-
-def _first_in_line(
-    context: PlanningContext, by_key: dict[str, Member], marks: Sequence[Mark]
-) -> Iterator[str]:
-    """Yield the keys of the VMs that may be replaced now: first those that do not serve, then those that were started."""
-    if suspension.active(context.fleet, Process.CREATE, context.now):
-        return
-    waits = {
-        mark.key: mark.waits
-        for mark in marks
-        if mark.reason
-        and mark.key in by_key
-        and by_key[mark.key].name in context.pools
-        and context.blockers.may_delete(by_key[mark.key].name)
+def tag_room(context: PlanningContext) -> int:
+    """Return how many characters the marks may have. The entries at the ends of its parts leave some unused."""
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    own = {
+        name.lower()
+        for name in (*found, *context.fleet.tags)
+        if not name.lower().startswith("evenkeel-")
     }
-    room = Counter(
-        {pool.name: budget_of(context.fleet, pool).total for pool in context.fleet.pools}
+    rollout = len(values.split(values.read(context.observed, tags.ROLLOUT)))
+    parts = max(1, min(values.MAX_PARTS, tags.TAG_LIMIT - len(own) - _OTHER_TAGS - rollout))
+    return parts * tags.VALUE_LIMIT - (parts - 1) * 80
+
+
+def full_length(context: PlanningContext, member: Member, action: Action) -> int:
+    """Return how many characters the mark of a VM can get, with the space after it."""
+    is_drained = context.fleet.drain is not None or action is Action.DRAIN
+    return len(key_of(member)) + 3 + 7 * is_drained + 10 * (action is not Action.REPLACE)
+
+
+def used_length(context: PlanningContext) -> int:
+    """Return how many characters the present marks can get."""
+    members = {one.name: one for one in context.observed.owned}
+    unknown = format_marks(mark for mark in read_marks(context.observed) if mark.reason is None)
+    return len(unknown) + sum(
+        len(mark.text) + 1 if mark.waits else full_length(context, members[name], mark.action)
+        for name, mark in context.marks.items()
     )
-    members = [by_key[key] for key in waits]
-    for member in by_urgency(context, members, lambda one: waits[key_of(one)]):
-        pool = context.pools[member.name].name
-        if room[pool] > 0:
-            room[pool] -= 1
-            yield key_of(member)
+
+
+class _Places:
+    """The places that are left in the budget, in the tag, and in this hour."""
+
+    def __init__(self, context: PlanningContext) -> None:
+        fleet = context.fleet
+        self._context = context
+        self._left: Counter[str | None] = Counter(
+            {one.name: budget_of(fleet, one).total for one in fleet.pools}
+        )
+        self._left[None] = fleet_budget(fleet).total
+        self._starting = Counter(context.pools[one.name].name for one in context.by_phase.creating)
+        self._surplus = context.surplus()
+        self._characters = tag_room(context) - used_length(context)
+        self._pace = read_pace(context.observed)
+
+    def take(self, one: Candidate, work: Work | None) -> Blocked | None:
+        """Give a place to a candidate, or return why it gets none."""
+        pool = self._context.pools[one.member.name].name
+        is_free = one.action in _OUTSIDE_BUDGET and one.reason is Reason.ASKED
+        if work and is_overdue(self._context, work.mark):
+            self._surplus[pool] -= 1
+            return None
+        obstacle = (
+            None
+            if is_free or (work and is_committed(work.mark))
+            else self._in_budget(one, pool, work)
+        )
+        if obstacle is None and work is None:
+            obstacle = self._begin(one, pool)
+        if obstacle is None and not is_free:
+            self._left.subtract((pool, None))
+            self._surplus[pool] -= one.reason in REPLACEMENTS and one.action is not Action.UPDATE
+        return obstacle
+
+    def _in_budget(self, one: Candidate, pool: str, work: Work | None) -> Blocked | None:
+        if work and self._context.observed.locks is None:
+            return None
+        # If its substitute exists, the VM keeps its mark: otherwise a scale-in would delete one of them now.
+        if one.effect is Effect.HALTS and self._surplus[pool] <= 0:
+            return one.obstacle
+        return _FULL if min(self._left[pool], self._left[None]) <= 0 else None
+
+    def _begin(self, one: Candidate, pool: str) -> Blocked | None:
+        context = self._context
+        if context.observed.locks is None:
+            return _NO_LOCKS
+        # No availability floor protects VMs that do not serve, so the budget counts their successors until these have started.
+        is_unprotected = (
+            one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES
+        )
+        if is_unprotected and self._left[pool] <= self._starting[pool]:
+            return _STARTING
+        before = context.marks.get(one.member.name)
+        length = full_length(context, one.member, one.action) - (
+            len(before.text) + 1 if before else 0
+        )
+        if length > self._characters:
+            return _NO_ROOM
+        if limited := self._per_hour(one):
+            return limited
+        self._characters -= length
+        return None
+
+    def _per_hour(self, one: Candidate) -> Blocked | None:
+        limit, now = self._context.fleet.update.per_hour, self._context.now
+        if limit is None or not one.is_scheduled:
+            return None
+        if self._pace.count >= limit:
+            words = f"update.perHour allows {limit} an hour"
+            return Blocked(Prevented.PER_HOUR, words, until=self._pace.next_free(now))
+        self._pace = self._pace.with_marks(1, now)
+        return None
+
+
+def needs_substitute(context: PlanningContext, reason: Reason | None, action: Action) -> bool:
+    """Whether another VM is created before a VM is taken out of service.
+
+    A restart needs none if the VM does not serve anyway, or a person has asked for it. A voting group gets no further voter for
+    a restart, unless its spec allows no VM to be missing.
+    """
+    if action is Action.REPLACE:
+        return reason in REPLACEMENTS
+    is_for_voter = context.fleet.quorum is not None and context.fleet.update.max_unavailable is None
+    return reason in {Reason.OPERATION, Reason.MAINTENANCE} and not is_for_voter
+
+
+def substituted(context: PlanningContext) -> dict[str, Reason]:
+    """Return the VMs that do not count towards their pools, with the reason: as many as may exist in addition.
+
+    If a pool has too many VMs, these are also the ones that a scale-in would otherwise delete in addition.
+    """
+    selection, fleet = select(context), context.fleet
+    if not (selection.active or selection.new):
+        return {}
+    surplus = Counter(context.pools[one.name].name for one in context.by_phase.staying)
+    surplus -= Counter({pool.name: pool.replicas for pool in fleet.pools})
+    room: Counter[str | None] = Counter(
+        {one.name: budget_of(fleet, one).surge for one in fleet.pools}
+    )
+    room[None] = fleet_budget(fleet).surge
+    works = [
+        one
+        for one in selection.active
+        if needs_substitute(context, one.candidate.reason, one.mark.action)
+    ]
+    found: dict[str, Reason] = {}
+    others: list[Work] = []
+    for work in works:
+        pool, is_extra = context.pools[work.member.name].name, is_overdue(context, work.mark)
+        if surplus[pool] > 0 or is_extra:
+            found[work.member.name] = work.candidate.reason
+            surplus[pool] -= 1
+            room.subtract(() if is_extra else (pool, None))
+        elif work.candidate.effect < Effect.HALTS and work.mark.acted_at is None:
+            others.append(work)
+    for work in others:
+        pool = context.pools[work.member.name].name
+        if min(room[pool], room[None]) > 0:
+            found[work.member.name] = work.candidate.reason
+            room.subtract((pool, None))
+    return found | _taking_over(context, surplus)
+
+
+def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, Reason]:
+    """Return newly marked VMs that get the substitutes of VMs whose marks end, so that no scale-in deletes these in between."""
+    selection = select(context)
+    active = {one.member.name for one in selection.active}
+    ending = Counter(
+        context.pools[name].name
+        for name, mark in context.marks.items()
+        if name not in active and name in context.pools and not mark.waits
+        if needs_substitute(context, mark.reason, mark.action) or mark.reason is Reason.DRAIN_ENDED
+    )
+    left = ending & surplus
+    found: dict[str, Reason] = {}
+    for one in selection.new:
+        pool = context.pools[one.member.name].name
+        if left[pool] > 0 and needs_substitute(context, one.reason, one.action):
+            found[one.member.name] = one.reason
+            left[pool] -= 1
+    return found

@@ -1,30 +1,52 @@
-"""Whether a person may stop or restart a VM now: enough others must serve meanwhile."""
+"""Whether a person may stop, restart or drain a VM now: enough others must serve meanwhile."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer
+from controller.core.records import marks, values
+from controller.core.safety.budget import budget_of
 from controller.core.safety.quorum import voting_group
-from providers.base import PowerOperation, Priority, ProvisioningState
+from controller.spec.values import Action
+from providers.base import Priority, ProvisioningState
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.core.records.marks import Mark
 
 
-def refusal(context: PlanningContext, member: Member, operation: PowerOperation) -> str:
-    """Return why an operation should not be made now, or an empty text.
+def refusal(context: PlanningContext, member: Member, action: Action) -> str:
+    """Return why an action should not be taken now, or an empty text.
 
-    One VM of each pool may be missing, and never the last one that serves.
+    One VM of each pool may be missing, or as many as ``maxUnavailable`` allows, but never the last one that serves.
     """
-    is_spot = member.instance.priority is Priority.SPOT
-    if operation is PowerOperation.DEALLOCATE and is_spot:
+    if action is Action.DEALLOCATE and member.instance.priority is Priority.SPOT:
         return "a deallocated Spot VM looks evicted, so it would be replaced and deleted"
     is_needed = context.serving.get(member.name) is not Answer.NO and member.name in context.pools
-    if operation is PowerOperation.START or not is_needed:
+    if action is Action.START or not is_needed:
         return ""
     return _too_few(context, member) or _majority_at_risk(context, member)
+
+
+def marks_before_request(
+    context: PlanningContext, member: Member, action: Action
+) -> tuple[Mark, ...]:
+    """Return the marks to write before a command sends its request itself, or drains a VM without waiting for its turn.
+
+    With the mark, a daemon counts the VM as out of service, and leaves it alone afterwards if it was stopped or drained.
+    """
+    key, moment = marks.key_of(member), values.next_minute(context.now)
+    found = marks.request(marks.read_marks(context.observed), [member], action)
+
+    def begun(mark: Mark) -> Mark:
+        if action is Action.DRAIN:
+            return replace(mark, waits=False, drained_at=mark.drained_at or moment, restoring=False)
+        return replace(mark, waits=False, acted_at=moment)
+
+    return tuple(begun(mark) if mark.key == key else mark for mark in found)
 
 
 def _too_few(context: PlanningContext, member: Member) -> str:
@@ -36,21 +58,29 @@ def _too_few(context: PlanningContext, member: Member) -> str:
     ]
     if not others:
         return "no other VM would serve"
-    if len(others) < pool.replicas - 1:
+    allowed = max(1, budget_of(context.fleet, pool).missing)
+    if len(others) < pool.replicas - allowed:
         where = f" of pool {pool.name}" if pool.name else ""
         words = f"without it, {len(others)} of {pool.replicas} VMs{where} would serve"
-        return f"{words}; only one may be unavailable at a time"
+        return f"{words}; only {'one' if allowed == 1 else allowed} may be unavailable at a time"
     return ""
 
 
 def _serves(context: PlanningContext, member: Member) -> bool:
     """Whether a VM certainly serves. One that is being restarted may still be shown as running."""
+    mark = context.marks.get(member.name)
     is_settled = member.instance.provisioning_state is ProvisioningState.SUCCEEDED
-    return is_settled and context.serving[member.name] is Answer.YES
+    return (
+        is_settled
+        and context.serving[member.name] is Answer.YES
+        and not (mark and mark.has_no_traffic)
+    )
 
 
 def _majority_at_risk(context: PlanningContext, member: Member) -> str:
     if context.fleet.quorum is None:
         return ""
-    blocker = voting_group(context, context.by_phase.staying).blocker(member)
+    group = voting_group(context, context.by_phase.staying)
+    # It stays a member of the group.
+    blocker = replace(group, desired=max(group.desired, group.left)).blocker(member)
     return blocker.detail if blocker else ""

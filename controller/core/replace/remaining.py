@@ -10,32 +10,32 @@ from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
 from controller.core.model.serials import member_name
-from controller.core.model.steps import Create, Delete, Reason, Victim
+from controller.core.model.steps import Create, Delete, Victim
 from controller.core.model.tags import REPLACES
-from controller.core.safety.limits import is_observe_only
+from controller.spec.values import Action
 from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
     from controller.spec.values import Pool
 
-_WHY = {
-    Reason.DRIFTED: "it is outdated, and is replaced when the rollout reaches it",
-    Reason.ASKED: "its replacement was requested",
-    Reason.UNHEALTHY: "it is unhealthy",
-}
+
+_NEVER = frozenset({Prevented.NEEDS_REPLACEMENT, Prevented.SWITCHED_OFF, Prevented.MAX_DELETE})
 
 
 def plan_remaining(context: PlanningContext, plan: Plan) -> Plan | None:
     """Return a plan whose steps are the remaining replacements; None if there are none. It must not be executed."""
-    reasons = _reasons(context, plan)
-    if not reasons:
+    found = _replaced(context, plan)
+    if not found:
         return None
+    reasons = {name: one.reason for name, one in found.items()}
     serials = count(plan.reservation.next)
     creates = [
         _create(member_name(context.fleet.name, next(serials)), pool, old, reasons[old.name])
@@ -43,21 +43,29 @@ def plan_remaining(context: PlanningContext, plan: Plan) -> Plan | None:
         for old in _needing_successor(context, pool, reasons)
     ]
     deletes = [
-        Delete(reason, (Victim(name, _WHY[reason]),), inferred=reason is Reason.UNHEALTHY)
+        Delete(reason, (Victim(name, found[name].why),), inferred=reason is Reason.UNHEALTHY)
         for name, reason in sorted(reasons.items())
     ]
     reservation = replace(plan.reservation, reserve_to=next(serials))
     return replace(plan, steps=(*creates, *deletes), reservation=reservation)
 
 
-def _reasons(context: PlanningContext, plan: Plan) -> dict[str, Reason]:
-    """Return why VMs are replaced, by name, without those that must not be deleted."""
-    if context.fleet.absent or is_observe_only(context.fleet) or plan.is_managed_elsewhere:
-        return {}
-    reasons = dict.fromkeys((*plan.replacing, *plan.to_replace), Reason.ASKED)
-    reasons |= dict.fromkeys(plan.rolling, Reason.DRIFTED)
-    reasons |= dict.fromkeys(dict(plan.to_repair), Reason.UNHEALTHY)
-    return {name: why for name, why in reasons.items() if context.blockers.may_delete(name)}
+def _replaced(context: PlanningContext, plan: Plan) -> dict[str, Disruption]:
+    """Return the VMs that are replaced, by name, without those that must not be deleted."""
+    return {
+        one.instance: one
+        for one in plan.disruptions
+        if is_replaced(one) and context.blockers.may_delete(one.instance)
+    }
+
+
+def is_replaced(one: Disruption) -> bool:
+    """Whether a VM will certainly be replaced, unless it recovers or is protected."""
+    is_never = one.waits is not None and one.waits.reason in _NEVER
+    is_certain = one.is_outstanding or one.reason is Reason.EXPIRED
+    return (
+        one.action is Action.REPLACE and one.reason in REPLACEMENTS and is_certain and not is_never
+    )
 
 
 def _needing_successor(

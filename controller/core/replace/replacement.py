@@ -1,201 +1,193 @@
-"""Replaces VMs that are marked: new ones are created beside them, and each is deleted when enough others serve.
+"""Advances the work on each marked VM by one stage: wait for others to serve, drain, then delete, restart or update it.
 
-A marked VM does not count towards its pool, so the planner creates another one as if it was already deleted: in the zone that
-suits the spread, and within the limits of the spec. Until then it serves. How many VMs are replaced at a time is limited for
-each pool, and the marks are stored, so that this holds for several controllers and after a restart.
+A VM that is replaced does not count towards its pool, so the planner creates another one as if it was already deleted: in the
+zone that suits the spread, and within the limits of the spec. Until then it serves.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import Answer, Phase, classify
-from controller.core.model.steps import Blocked, Delete, Prevented, Reason, Victim
+from controller.core.candidates.candidate import Effect
+from controller.core.model.disruptions import Stage
+from controller.core.model.phase import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES
-from controller.core.protection import suspension
-from controller.core.protection.deletion_blockers import DeletionBlocker
-from controller.core.replace import marking, repair, rollout
-from controller.core.replace.budget import budget_of
-from controller.core.replace.marks import key_of
+from controller.core.records import values
+from controller.core.replace import actions, drain, marking
+from controller.core.replace.floor import Floor
+from controller.core.rollout import advance, members, steps
 from controller.core.safety import limits
-from controller.core.safety.availability import count_serving
-from controller.core.safety.quorum import voting_group
-from controller.core.scale import early_deletion, scaling
-from controller.spec.values import Process
+from controller.core.safety.budget import budget_of
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Approval
-    from controller.core.scale.victims import DeletionGuard
-    from controller.spec.values import Pool
+    from controller.core.replace.marking import Work
+    from controller.core.replace.outcome import Outcomes
 
-_NO_SUCCESSOR = DeletionBlocker(
+_NO_SUCCESSOR = Blocked(
     Prevented.AVAILABILITY, "it is kept because no VM can be created in its place yet"
 )
-_NOT_APPROVED = DeletionBlocker(
+_NOT_APPROVED = Blocked(
     Prevented.APPROVAL, "it is kept because the deletion of surplus VMs is not approved"
 )
-_WHY = {
-    Reason.ASKED: "its replacement was requested",
-    Reason.DRIFTED: "its template or size is outdated",
-    Reason.UNHEALTHY: "it is unhealthy",
-}
+_NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
+_LAST_OLD = "it is the last VM with the earlier template, and is kept until the new ones have passed the last step"
 
 
-def find_marked(context: PlanningContext) -> dict[str, Reason]:
-    """Return the VMs that are being replaced and the reasons, by VM name.
-
-    VMs that must not be deleted, or that do not exist any more, are not among them.
-    """
-    marks = marking.present_marks(context)
-    if not marks or suspension.active(context.fleet, Process.CREATE, context.now):
-        return {}
-    by_key = {key_of(one): one for one in context.by_phase.staying if one.owned}
-    room = Counter(
-        {pool.name: budget_of(context.fleet, pool).total for pool in context.fleet.pools}
-    )
-    outdated = {one.name for one in rollout.all_outdated(context)}
-    found: dict[str, Reason] = {}
-    for mark in marks:
-        member = by_key.get(mark.key)
-        if member is None or mark.reason is None or mark.waits:
-            continue
-        if mark.reason is Reason.DRIFTED and member.name not in outdated:
-            continue
-        is_repaired = mark.reason is Reason.UNHEALTHY
-        if is_repaired and not repair.is_certainly_unhealthy(context, member):
-            continue
-        pool = context.pools[member.name].name
-        if context.blockers.may_delete(member.name) and room[pool] > 0:
-            found[member.name] = mark.reason
-            room[pool] -= 1
-    return found
-
-
-def counted_as_deleted(context: PlanningContext) -> frozenset[str]:
-    """Return the VMs in whose place others are created before they are deleted, as many as each pool may have in addition.
-
-    If a pool has too many VMs, these are the ones that a scale-in would otherwise delete in addition.
-    """
-    present = Counter(context.pools[one.name].name for one in context.by_phase.staying)
-    room = {
-        pool.name: max(budget_of(context.fleet, pool).surge, present[pool.name] - pool.replicas)
-        for pool in context.fleet.pools
-    }
-    found: list[str] = []
-    for name in context.replacing:
-        pool = context.pools[name].name
-        if room[pool] > 0:
-            room[pool] -= 1
-            found.append(name)
-    return frozenset(found)
-
-
-def delete_replaced(
-    context: PlanningContext,
-    draft: PlanDraft,
+def advance_work(
+    outcomes: Outcomes,
     staying: Sequence[Member],
     needed_approval: Callable[[PlanDraft], Approval | None],
 ) -> None:
-    """Delete marked VMs as soon as enough others serve, and report the others."""
-    marked = context.replacing
-    draft.blocked += _protected(context)
-    if not marked:
-        return
+    """Decide about each VM whose mark was observed."""
+    context, draft = outcomes.context, outcomes.draft
     deleted = {one.name for one in draft.deleted}
+    works = [one for one in marking.select(context).active if one.member.name not in deleted]
+    if not works:
+        return
     present = [one for one in staying if one.name not in deleted]
-    members = marking.by_urgency(context, [one for one in present if one.name in marked])
-    rules = _rules(context, draft, present, members, needed_approval)
-    successors = {one.instance.tags.get(REPLACES): one.name for one in present}
-    victims: dict[Reason, list[Victim]] = {}
-    for member in members:
-        blocker = rules.blocker(member)
-        if blocker:
-            draft.waiting.append(
-                Blocked(blocker.reason, blocker.detail, member.name, blocker.until)
-            )
-            continue
-        rules.delete(member)
-        successor = successors.get(member.name)
-        why = _WHY[marked[member.name]] + (f"; {successor} replaces it" if successor else "")
-        victims.setdefault(marked[member.name], []).append(Victim(member.name, why))
-        draft.deleted.append(member)
-    for reason, chosen in victims.items():
-        is_inferred = reason is Reason.UNHEALTHY
-        draft.steps.append(Delete(reason, tuple(chosen), inferred=is_inferred))
-
-
-@dataclass(slots=True)
-class _Rules:
-    """What keeps a marked VM for now, while a plan chooses which ones it deletes.
-
-    ``left`` counts the VMs of each pool after this plan, ``inferred_left`` the automatic deletions that it may still make.
-    ``unapproved`` are VMs that nothing replaces, and whose deletion waits for an approval. ``early``: some VMs are deleted
-    before others serve, to make room.
-    """
-
-    context: PlanningContext
-    guards: list[DeletionGuard]
-    left: Counter[str]
-    inferred_left: int
-    unapproved: frozenset[str]
-    early: bool
-
-    def blocker(self, member: Member) -> DeletionBlocker | None:
-        """Why a VM is kept; None if it may be deleted."""
-        for guard in self.guards:
-            if blocker := guard.blocker(member):
-                return blocker
-        pool = self.context.pools[member.name]
-        least = pool.replicas - budget_of(self.context.fleet, pool).missing
-        if not self.early and self.left[pool.name] <= least:
-            return _NO_SUCCESSOR
-        if member.name in self.unapproved:
-            return _NOT_APPROVED
-        if self._is_inferred(member) and self.inferred_left <= 0:
-            words = limits.max_delete_words(self.context.fleet.limits)
-            return DeletionBlocker(Prevented.MAX_DELETE, words)
-        return None
-
-    def delete(self, member: Member) -> None:
-        """Take a deletion into account."""
-        self.guards = [guard.without(member) for guard in self.guards]
-        self.left[self.context.pools[member.name].name] -= 1
-        self.inferred_left -= self._is_inferred(member)
-
-    def _is_inferred(self, member: Member) -> bool:
-        return self.context.replacing[member.name] is Reason.UNHEALTHY
-
-
-def _rules(
-    context: PlanningContext,
-    draft: PlanDraft,
-    present: Sequence[Member],
-    members: Sequence[Member],
-    needed_approval: Callable[[PlanDraft], Approval | None],
-) -> _Rules:
-    """Return the rules before the first deletion. VMs that nothing replaces are added to the requested deletions."""
-    early = _missing_early(context, draft, present)
-    left = Counter(context.pools[one.name].name for one in present)
-    left.update({pool.name: len(placed.choices) for pool, placed in draft.placed})
-    surplus = _without_substitute(context, members, present)
-    draft.explicit += [Victim(name, "the spec wants fewer VMs") for name in sorted(surplus)]
-    approval = needed_approval(draft) if surplus else None
-    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
-    return _Rules(
-        context=context,
-        guards=_guards(context, present, early),
-        left=left,
-        inferred_left=_inferred_left(context, draft),
-        unapproved=frozenset(surplus) if is_unapproved else frozenset(),
-        early=bool(early),
+    advancer = _Advancer(
+        outcomes, present, _unapproved(context, draft, works, present, needed_approval)
     )
+    # VMs that are out of service are counted before any other is taken out.
+    for work in sorted(
+        works, key=lambda one: (not marking.is_committed(one.mark), not one.mark.restoring)
+    ):
+        advancer.advance(work)
+    for reason, victims in advancer.victims.items():
+        draft.steps.append(Delete(reason, tuple(victims), inferred=reason is Reason.UNHEALTHY))
+
+
+class _Advancer:
+    """Decides about one VM after the other, and counts those that are taken out of service."""
+
+    def __init__(
+        self, outcomes: Outcomes, present: Sequence[Member], unapproved: frozenset[str]
+    ) -> None:
+        context, draft = outcomes.context, outcomes.draft
+        self._outcomes = outcomes
+        self._context = context
+        self._unapproved = unapproved
+        self._floor = Floor(context, draft, present)
+        self._left = Counter(context.pools[one.name].name for one in present)
+        self._left.update({pool.name: len(placed.choices) for pool, placed in draft.placed})
+        self._inferred_left = _inferred_left(context, draft)
+        self._leaving = {one.name for one in draft.deleted}
+        self.victims: dict[Reason, list[Victim]] = {}
+
+    def advance(self, work: Work) -> None:
+        """Take the next step for one VM, or record what it waits for."""
+        one, mark, outcomes = (
+            work.candidate,
+            replace(work.mark, reason=work.candidate.reason),
+            self._outcomes,
+        )
+        if self._context.observed.locks is None:
+            outcomes.add(one, mark, Stage.DRAINING if mark.drained_at else Stage.MARKED, _NO_LOCKS)
+        elif mark.action is Action.UPDATE:
+            actions.update(outcomes, one, mark)
+        elif mark.acted_at is not None:
+            outcomes.add(
+                one, mark, Stage.IN_PROGRESS, actions.waits_after(self._context, one, mark)
+            )
+        elif obstacle := self._obstacle(work):
+            if mark.has_no_traffic:
+                self._floor.take(work, begins=False)
+            outcomes.restore(one, mark, Stage.MARKED, obstacle)
+        else:
+            self._take(work)
+            self._drain_and_act(replace(work, mark=mark))
+
+    def _obstacle(self, work: Work) -> Blocked | None:
+        """Return why a VM has to serve, or to serve again."""
+        one, mark = work.candidate, work.mark
+        if mark.action is Action.START:
+            return one.obstacle if one.effect is Effect.HALTS else None
+        if marking.is_committed(mark):
+            return self._floor.shortage(work)
+        if one.effect is Effect.HALTS:
+            return one.obstacle
+        for_deletion = self._deletion_obstacle if mark.action is Action.REPLACE else lambda _: None
+        return self._floor.shortage(work) or for_deletion(work) or self._floor.other_work(work)
+
+    def _deletion_obstacle(self, work: Work) -> Blocked | None:
+        context, member = self._context, work.member
+        pool = context.pools[member.name]
+        least = pool.replicas - budget_of(context.fleet, pool).missing
+        if not self._floor.early and self._left[pool.name] <= least:
+            return _NO_SUCCESSOR
+        if member.name in self._unapproved:
+            return _NOT_APPROVED
+        return self._last_old_vm(work) if work.candidate.reason is Reason.DRIFTED else None
+
+    def _last_old_vm(self, work: Work) -> Blocked | None:
+        """If there is room for it, one VM with the earlier template serves until the new one is proven."""
+        context, member = self._context, work.member
+        pool = context.pools[member.name]
+        progress = advance.advance(context).get(pool.name)
+        if progress is None or steps.present_step(context.fleet, progress) is None:
+            return None
+        if context.serving[member.name] is not Answer.YES or self._left[pool.name] <= pool.replicas:
+            return None
+        others = {one.name for one in members.outdated(context, pool, progress)} - self._leaving
+        if others - {member.name, *steps.skipped(context, pool, progress)} or not pool.replicas:
+            return None
+        return Blocked(
+            Prevented.ROLLOUT_STEP, _LAST_OLD, until=steps.baked_at(context.fleet, progress)
+        )
+
+    def _take(self, work: Work) -> None:
+        if work.mark.action is not Action.START:
+            self._floor.take(work)
+        if work.mark.action is Action.REPLACE:
+            self._left[self._context.pools[work.member.name].name] -= 1
+            self._leaving.add(work.member.name)
+
+    def _drain_and_act(self, work: Work) -> None:
+        context, one, mark, outcomes = self._context, work.candidate, work.mark, self._outcomes
+        is_drained = mark.action is Action.DRAIN or drain.is_needed(context, one.member)
+        if is_drained and mark.drained_at is None:
+            begun = replace(mark, drained_at=values.next_minute(context.now), restoring=False)
+            outcomes.add(one, begun, Stage.DRAINING, drain.BEGINNING.waits)
+            return
+        state = (
+            drain.draining(context, one.member, mark, one.reason, one.why)
+            if is_drained
+            else drain.DrainState()
+        )
+        outcomes.carry_out(state)
+        if state.waits:
+            outcomes.add(one, mark, Stage.DRAINING, state.waits)
+        elif mark.action is Action.REPLACE:
+            self._delete(work)
+        else:
+            actions.operate(outcomes, one, mark)
+
+    def _delete(self, work: Work) -> None:
+        one, outcomes = work.candidate, self._outcomes
+        if one.reason is Reason.UNHEALTHY:
+            if self._inferred_left <= 0:
+                limit = Blocked(
+                    Prevented.MAX_DELETE, limits.max_delete_words(self._context.fleet.limits)
+                )
+                outcomes.add(one, work.mark, Stage.MARKED, limit)
+                return
+            self._inferred_left -= 1
+        successor = outcomes.successors.get(one.member.name)
+        why = one.why + (f"; {successor} replaces it" if successor else "")
+        self.victims.setdefault(one.reason, []).append(Victim(one.member.name, why))
+        outcomes.draft.deleted.append(one.member)
+        outcomes.add(one, work.mark, Stage.IN_PROGRESS)
 
 
 def _inferred_left(context: PlanningContext, draft: PlanDraft) -> int:
@@ -207,19 +199,29 @@ def _inferred_left(context: PlanningContext, draft: PlanDraft) -> int:
     return limits.inferred_cap(guards, context.size) - sum(len(one.victims) for one in deletes)
 
 
-def _protected(context: PlanningContext) -> Iterator[Blocked]:
-    """Yield the VMs that are not replaced because they must not be deleted."""
-    for name in marking.find_waiting(context):
-        blocker = context.blockers.by_name.get(name)
-        if blocker:
-            yield Blocked(blocker.reason, blocker.detail, name, blocker.until)
+def _unapproved(
+    context: PlanningContext,
+    draft: PlanDraft,
+    works: Sequence[Work],
+    present: Sequence[Member],
+    needed_approval: Callable[[PlanDraft], Approval | None],
+) -> frozenset[str]:
+    """Add the VMs that nothing replaces to the requested deletions, and return them if these wait for an approval."""
+    replaced = [one.member for one in works if one.mark.action is Action.REPLACE]
+    surplus = _without_substitute(context, replaced, present)
+    draft.explicit += [Victim(name, "the spec wants fewer VMs") for name in sorted(surplus)]
+    approval = needed_approval(draft) if surplus else None
+    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
+    return surplus if is_unapproved else frozenset()
 
 
 def _without_substitute(
     context: PlanningContext, marked: Sequence[Member], present: Sequence[Member]
 ) -> frozenset[str]:
     """Return the marked VMs whose deletion makes their pool smaller, as that of other surplus VMs does."""
-    unfilled = _unfilled(context, present)
+    leaving = {one.name for one in marked} | set(context.replacing)
+    unfilled = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
+    unfilled.subtract(context.pools[one.name].name for one in present if one.name not in leaving)
     succeeded = {one.instance.tags.get(REPLACES) for one in present}
     found: list[str] = []
     for member in marked:
@@ -229,72 +231,3 @@ def _without_substitute(
                 found.append(member.name)
             unfilled[pool] -= 1
     return frozenset(found)
-
-
-def _unfilled(context: PlanningContext, present: Sequence[Member]) -> Counter[str]:
-    """Return how many VMs each pool lacks without those that are being replaced."""
-    others = [one for one in present if one.name not in context.replacing]
-    lacking = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
-    lacking.subtract(context.pools[one.name].name for one in others)
-    return lacking
-
-
-def _guards(context: PlanningContext, present: Sequence[Member], early: int) -> list[DeletionGuard]:
-    """Return the rules that keep marked VMs until others serve.
-
-    VMs that do not serve and are not being replaced are not waited for, or one of them would stop every replacement.
-    """
-    availability = count_serving(context, present)
-    stuck: dict[str | None, int] = {
-        pool.name: _stuck(context, context.members_of(pool, present), pool)
-        for pool in context.fleet.pools
-    }
-    missing: dict[str | None, int] = {
-        pool.name: budget_of(context.fleet, pool).missing for pool in context.fleet.pools
-    }
-    stuck[None], missing[None] = sum(stuck.values()), sum(missing.values())
-    # The last one that serves is deleted first only if the spec allows that all are missing.
-    least = {
-        name: max(
-            min(1, max(0, wanted - missing[name])),
-            wanted - stuck[name] - max(early, missing[name]),
-        )
-        for name, wanted in availability.desired.items()
-    }
-    guards: list[DeletionGuard] = [replace(availability, desired=least)]
-    if context.fleet.quorum is not None:
-        guards.append(voting_group(context, present))
-    return guards
-
-
-def _stuck(context: PlanningContext, members: Sequence[Member], pool: Pool) -> int:
-    """Count VMs that do not serve and are not being created or replaced, up to a few.
-
-    The successors of others are awaited, however long they take: their template may be broken.
-    """
-    if limits.is_meltdown(context.fleet, context.by_phase):
-        return 0
-    outdated = {one.name for one in rollout.all_outdated(context)}
-    if outdated:
-        members = [one for one in members if one.name in outdated]
-    off = sum(
-        context.serving[one.name] is Answer.NO
-        and one.name not in context.replacing
-        and one.instance.tags.get(REPLACES) not in context.replacing
-        and classify(one.instance, context.now) is not Phase.CREATING
-        for one in members
-    )
-    return min(off, max(1, pool.replicas // early_deletion.ONE_IN))
-
-
-def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:
-    """Return how many VMs are deleted before others serve, because these need their room."""
-    is_creating = any(placed.choices for _, placed in draft.placed) or context.by_phase.creating
-    is_forbidden = context.fleet.quorum or context.fleet.update.max_unavailable is not None
-    if is_creating or is_forbidden or not early_deletion.lacks_room(draft.blocked):
-        return 0
-    marked = [one for one in present if one.name in context.replacing]
-    others = [one for one in present if one.name not in context.replacing]
-    if not scaling.makes_room(context, others, marked):
-        return 0
-    return max(1, context.fleet.replicas // early_deletion.ONE_IN)

@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.model.phase import Phase
-from controller.core.model.steps import Prevented, Reason
+from controller.core.model.reasons import Prevented, Reason
 
 if TYPE_CHECKING:
     from datetime import datetime

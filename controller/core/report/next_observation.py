@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup import fleet_deletion
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import is_being_stopped
-from controller.core.replace import marking, rollout
+from controller.core.rollout import advance, steps
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -36,7 +37,8 @@ RESYNC_SECONDS = 60.0
 
 def seconds_to_next_observation(context: PlanningContext, draft: PlanDraft) -> int:
     """Seconds after which the next observation may lead to another plan, if the spec does not change."""
-    if draft.steps or context.replacing or marking.new_tag_value(context) is not None:
+    has_begun = any(one.stage not in {Stage.PENDING, Stage.RESTING} for one in draft.disruptions)
+    if draft.steps or has_begun or draft.leaving is not None:
         return ACTING_SECONDS
     by_phase = context.by_phase
     members = by_phase.creating or by_phase.deleting or draft.installing
@@ -46,9 +48,14 @@ def seconds_to_next_observation(context: PlanningContext, draft: PlanDraft) -> i
         return SETTLING_SECONDS
     if any(is_being_stopped(member.instance) for member in by_phase.staying):
         return STOPPING_SECONDS
-    if rollout.all_outdated(context):
+    in_step = any(
+        pool.replicas and steps.present_step(context.fleet, one)
+        for pool, one in advance.running(context)
+    )
+    if in_step or advance.all_outdated(context):
         return ROLLING_SECONDS
-    moments = (*(one.until for one in draft.blocked), serials.late_retries_until)
+    waits = (one.waits for one in draft.disruptions if one.waits)
+    moments = (*(one.until for one in (*draft.blocked, *waits)), serials.late_retries_until)
     ends = [moment for moment in moments if moment is not None]
     wait = min(((end - context.now).total_seconds() for end in ends), default=LONGEST_WAIT_SECONDS)
     return int(min(max(wait, SETTLING_SECONDS), LONGEST_WAIT_SECONDS))

@@ -10,13 +10,15 @@ from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.context.planning_context import once_per_context
 from controller.core.members import extensions
 from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify, is_being_stopped
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Tag
 from controller.core.model.topology import ZONE
 from controller.core.protection import suspension
-from controller.core.replace import marking, rollout
-from controller.core.report import rollout_notes, spec_name_notes
+from controller.core.records.progress import State
+from controller.core.report import disruption_notes, rollout_notes, spec_name_notes
 from controller.core.report.phrases import counted, some
 from controller.core.report.spec_match import tag_differences
+from controller.core.rollout import advance, failures, members
 from controller.core.safety import creation_stop, limits, network_preflight
 from providers.base import PowerState, Priority
 
@@ -26,8 +28,11 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.disruptions import PoolRollout
     from controller.core.model.observed import Member
     from controller.core.model.steps import SpreadReport
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Pool
 
 _NOTED_ELSEWHERE = frozenset({Prevented.LOCKS_UNREADABLE, Prevented.NOT_OURS, Prevented.SUSPENDED})
 """Reasons that apply to every VM, or that have a note of their own."""
@@ -36,7 +41,10 @@ _CREATION_TIMEOUT_MINUTES = CREATION_TIMEOUT.seconds // 60
 
 
 def compute_notes(
-    context: PlanningContext, draft: PlanDraft, spread: SpreadReport
+    context: PlanningContext,
+    draft: PlanDraft,
+    spread: SpreadReport,
+    rollouts: Sequence[PoolRollout],
 ) -> tuple[str, ...]:
     """All notes of a plan, the most important first."""
     return (
@@ -48,13 +56,14 @@ def compute_notes(
         *(context.observed.catalog.unread if context.observed.catalog else ()),
         *network_preflight.notes(context),
         *_in_progress(context, draft),
-        *_replacements(context, draft),
+        *rollout_notes.notes(context, rollouts),
+        *disruption_notes.notes(context, draft),
         *_unmanaged(context, draft),
         *_not_repaired(context, draft),
         *_extensions(context),
         *_spot_mix(context, draft),
         *_drift(context, draft),
-        *_tags(context),
+        *_tags(context, draft),
         *orphan_deletion.notes(context),
     )
 
@@ -83,16 +92,6 @@ def _overshoot(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     ):
         words = creation_stop.overshoot_words(context)
         yield f"{words}; the overshoot guard is overridden in the spec"
-
-
-def _replacements(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    yield from rollout_notes.notes(context, draft)
-    for one in draft.waiting:
-        yield f"{one.instance} is being replaced; {one.detail}"
-    waiting = [name for name in marking.find_waiting(context) if context.blockers.may_delete(name)]
-    if waiting:
-        verb = "is" if len(waiting) == 1 else "are"
-        yield f"{some(waiting)} {verb} replaced later; only a few are replaced at a time"
 
 
 def _undeletable(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
@@ -175,10 +174,6 @@ def _unmanaged(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 _UNKNOWN_POWER, _BEING_STOPPED = "failed without a power state", "being stopped"
 _STOPS_ROLLOUT, _POSTPONED = "stops the rollout", "repair is postponed"
 _NOT_REPAIRED: dict[str, tuple[str, str]] = {
-    _STOPS_ROLLOUT: (
-        "stops the rollout; repair it, or delete it to get a new one",
-        "stop the rollout; repair them, or delete them to get new ones",
-    ),
     Phase.FAILED: (
         "failed after it had run and may hold data; Evenkeel does not delete it",
         "failed after they had run and may hold data; Evenkeel does not delete them",
@@ -200,8 +195,8 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "are being deallocated or changed; Evenkeel soon checks whether they were evicted",
     ),
     _POSTPONED: (
-        "is unhealthy; its automatic replacement is postponed",
-        "are unhealthy; their automatic replacement is postponed",
+        "is unhealthy; its repair is postponed",
+        "are unhealthy; their repair is postponed",
     ),
     Phase.UNHEALTHY: (
         "is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
@@ -214,18 +209,14 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
 def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     if not fleet_deletion.desired(context.fleet):
         return
-    leaving = {member.name for member in draft.deleted} | set(context.replacing)
-    leaving.update(rollout_notes.find_repairs(context, draft), marking.find_waiting(context))
-    rolled_out = _rolled_out(context)
-    is_meltdown = limits.is_meltdown(context.fleet, context.by_phase)
+    handled = {member.name for member in draft.deleted} | _rolled_out(context)
+    handled.update(
+        one.instance for one in draft.disruptions if not (one.waits and one.waits.instance)
+    )
     by_state: dict[str, list[str]] = {}
     for member in context.by_phase.staying:
-        if member.name in leaving:
-            continue
-        if member.name not in rolled_out:
+        if member.name not in handled:
             by_state.setdefault(_state(context, member), []).append(member.name)
-        elif is_meltdown and member in context.by_phase.unhealthy:
-            by_state.setdefault(_STOPS_ROLLOUT, []).append(member.name)
     for state, (for_one, for_several) in _NOT_REPAIRED.items():
         names = by_state.get(state)
         if names:
@@ -235,8 +226,22 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 @once_per_context
 def _rolled_out(context: PlanningContext) -> set[str]:
     """The VMs that a rollout replaces, at the latest when the suspension of the fleet ends."""
-    resumed = replace(context, fleet=replace(context.fleet, suspended=False))
-    return {one.name for one in rollout.all_outdated(resumed)}
+    if context.fleet.suspended:
+        context = replace(context, fleet=replace(context.fleet, suspended=False))
+    return {
+        one.name
+        for pool, progress in advance.running(context)
+        for one in (
+            members.staying(context, pool)
+            if progress.state is State.ROLLED_BACK
+            else (*members.outdated(context, pool, progress), *_failing(context, pool, progress))
+        )
+    }
+
+
+def _failing(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+    names = failures.failing(context, pool, progress)
+    return [one for one in members.updated(context, pool, progress) if one.name in names]
 
 
 def _state(context: PlanningContext, member: Member) -> str:
@@ -302,7 +307,11 @@ def _spot_mix(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         wanted = spot_mix.targets(pool.spot, total)[Priority.SPOT]
         if spot != wanted:
             name = f"pool {pool.name}: " if pool.name else ""
-            yield f"{name}{spot} of {total} VMs will be Spot instead of {wanted}; later scaling corrects this"
+            returns = (
+                spot < wanted and context.fleet.rebalance and context.fleet.rebalance.return_to_spot
+            )
+            later = "rebalancing" if returns else "later scaling"
+            yield f"{name}{spot} of {total} VMs will be Spot instead of {wanted}; {later} corrects this"
 
 
 def _drift(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
@@ -315,14 +324,17 @@ def _drift(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             yield f"{some(names)} differ from the template; Evenkeel does not replace them"
 
 
-def _tags(context: PlanningContext) -> Iterator[str]:
+def _tags(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    if any(isinstance(step, Tag) and step.reason is Reason.DRIFTED for step in draft.steps):
+        return
+    how = "only once on each VM" if context.fleet.update.rolling else "only on new VMs"
     for name, differing in tag_differences(context.fleet, context.observed).items():
         vms = sorted(set(differing) - _rolled_out(context))
         if not vms:
             continue
         wanted = context.fleet.tags[name]
         verb = "has" if len(vms) == 1 else "have"
-        yield f"{some(vms)} {verb} no tag {name}={wanted}; Evenkeel sets spec.tags only on new VMs, so set it yourself"
+        yield f"{some(vms)} {verb} no tag {name}={wanted}; Evenkeel sets spec.tags {how}, so set it yourself"
 
 
 def _is(subjects: Sequence[object]) -> str:

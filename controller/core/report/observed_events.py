@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup.orphan_deletion import marked_since
 from controller.core.members import extensions
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Reason
+from controller.core.model.reasons import Reason
 from controller.core.report.events import Event, EventReason
 
 if TYPE_CHECKING:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import EnsureSet, Install, MarkSet, Prevented, Sweep, Tag
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import EnsureSet, Install, MarkSet, Operate, Sweep, Tag, Traffic
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,9 +28,9 @@ def some(names: Sequence[str]) -> str:
     return f"{', '.join(names[:_SHOWN])} and {len(names) - _SHOWN} more"
 
 
-def time_of_day(moment: datetime, now: datetime) -> str:
-    """``14:05 UTC``, with the date if that is not today."""
-    day = "" if moment.date() == now.date() else f"{moment:%Y-%m-%d} "
+def time_of_day(moment: datetime, now: datetime | None) -> str:
+    """``14:05 UTC``, with the date unless that is known to be today."""
+    day = "" if now and moment.date() == now.date() else f"{moment:%Y-%m-%d} "
     return f"{day}{moment:%H:%M} UTC"
 
 
@@ -49,7 +50,9 @@ def until_approved(plan: Plan) -> str:
 def planned_changes(plan: Plan) -> str:
     """``2 VMs to create, 6 to delete``: the changes that the next pass makes; empty if there are none."""
     held = {victim.instance for step in plan.held for victim in step.victims}
-    changed = {step.instance for step in plan.steps if isinstance(step, Tag | Install)}
+    changed = {
+        step.instance for step in plan.steps if isinstance(step, Tag | Install | Operate | Traffic)
+    }
     counts = (
         (len(plan.creates), "to create"),
         (len(set(plan.victims) - held), "to delete"),

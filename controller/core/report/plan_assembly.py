@@ -6,28 +6,34 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.candidates import repair
 from controller.core.capacity import spread
 from controller.core.capacity.spread import Layout
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
 from controller.core.desired import large_removal
 from controller.core.members import adoption, naming, set_up_record
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import is_being_stopped
+from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import (
     Create,
     Delete,
     Install,
+    Operate,
     Plan,
     SpreadReport,
     Tag,
     requested_deletions,
 )
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
-from controller.core.replace import marking, rollout
-from controller.core.report import notes, rollout_notes
+from controller.core.replace import marking
+from controller.core.report import disruption_notes, notes, rollout_notes
 from controller.core.report.next_observation import seconds_to_next_observation
 from controller.core.report.spec_match import is_released
+from controller.core.rollout import advance, outage, steps
 from controller.core.safety import approvals, creation_stop
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -39,10 +45,10 @@ if TYPE_CHECKING:
 
 def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
     """Build the plan. The same draft always gives the same order of everything in it."""
-    draft = replace(draft, blocked=[*draft.blocked, *rollout_notes.find_skipped(context, draft)])
+    rollouts = rollout_notes.find_rollouts(context, draft)
     creates = tuple(step for step in draft.steps if isinstance(step, Create))
     live = context.by_phase.live
-    changed = {step.instance for step in draft.steps if isinstance(step, Tag | Install)}
+    changed = {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
     touched = changed | {member.name for member in draft.deleted}
     report = _spread_report(context, draft, creates)
     plan = Plan(
@@ -53,12 +59,13 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
         blocked=tuple(draft.blocked),
         approval=needed_approval(context, draft),
         spread=report,
-        notes=notes.compute_notes(context, draft, report),
+        notes=notes.compute_notes(context, draft, report, rollouts),
         drift=draft.drift,
         reservation=naming.reserve(context, creates),
         unchanged=len(live) - len(touched),
         next_pass_seconds=seconds_to_next_observation(context, draft),
         overshoot_frozen=creation_stop.is_overshot(context),
+        rollouts=rollouts,
         released=is_released(context.fleet) and bool(live),
     )
     plan = _with_changes_in_progress(plan, context, draft)
@@ -82,15 +89,45 @@ def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanD
 
 
 def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
+    begun = [one for one in draft.disruptions if one.stage not in {Stage.PENDING, Stage.RESTING}]
+    replaced = [
+        one
+        for one in draft.disruptions
+        if one.action is Action.REPLACE and one.reason in REPLACEMENTS
+    ]
+    active = (
+        {one.member.name for one in marking.select(context).active} if draft.disruptions else set()
+    )
+    gates = (
+        steps.gate_call(context, pool, progress) for pool, progress in advance.running(context)
+    )
     return replace(
         plan,
-        replacing=tuple(context.replacing),
-        waiting=tuple(draft.waiting),
-        to_replace=marking.find_waiting(context),
-        to_repair=tuple(rollout_notes.find_repairs(context, draft).items()),
-        broken_successors=rollout_notes.find_broken_successors(context, draft),
-        rolling=tuple(one.name for one in rollout.all_outdated(context)),
-        rollouts=rollout_notes.find_rollouts(context, draft),
+        disruptions=tuple(sorted(draft.disruptions, key=lambda one: one.instance)),
+        substituted=draft.substituted,
+        replacing=tuple(one.instance for one in replaced if one.instance in active),
+        waiting=tuple(replace(one.waits, instance=one.instance) for one in begun if one.waits),
+        to_replace=tuple(
+            one.instance
+            for one in replaced
+            if one.reason is Reason.ASKED and one.stage is Stage.PENDING
+        ),
+        broken_successors=disruption_notes.find_broken_successors(context, draft),
+        rolling=tuple(one.name for one in advance.all_outdated(context)),
+        hook_calls=() if plan.is_managed_elsewhere else (*draft.hook_calls, *filter(None, gates)),
+        outages=_outages(context),
+    )
+
+
+def _outages(context: PlanningContext) -> tuple[str, ...]:
+    """Return where VMs seem to be unhealthy for a common cause."""
+    fleet = context.fleet
+    if not (fleet.repair or fleet.update.rolling):
+        return ()
+    return (
+        *(f"domain {name}" for name in sorted(outage.failing_domains(context))),
+        *(f"pool {pool.name}" for pool in fleet.pools if outage.affects_old_vms(context, pool)),
+        *["fleet"] * repair.is_stopped_by_outage(context),
     )
 
 
@@ -103,15 +140,16 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             approval,
             _set_tags(context),
             context.now,
-            complete=not (draft.deleted or context.by_phase.deleting),
+            complete=not (draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in),
             unfinished=approvals.is_unfinished(context, approvals.read_used(context)),
             adopts=bool(context.adopting),
         ),
         scaled_in=large_removal.new_tag_value(
             context.observed, approval, context.now, deleted=_requested_deletions(draft)
         ),
-        rollout=rollout.new_tag_value(context),
-        leaving=marking.new_tag_value(context),
+        rollout=None if plan.is_managed_elsewhere else advance.new_tag_value(context),
+        leaving=draft.leaving,
+        records=tuple(draft.records.items()),
     )
 
 

@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, UnavailableOffering
     from controller.core.model.steps import Step
 
-_SENTENCES = frozenset({"why", "runner_up"})
+_LEFT_OUT = frozenset({"why", "runner_up", "request"})
+_OPTIONAL = frozenset({"version", "image_version"})
+"""Fields that version 0.1.0 did not have. If they are empty, its saved plans keep their hash."""
 
 
 def plan_hash(context: PlanningContext, steps: Sequence[Step]) -> str:
@@ -54,7 +56,10 @@ def _identity(step: Step) -> list[object]:
         return ["Delete", step.reason, [victim.instance for victim in step.victims], step.inferred]
     if isinstance(step, Tag):
         return ["Tag", step.instance, step.reason, sorted(step.tags.items())]
-    fields = (getattr(step, name) for name in step.__dataclass_fields__ if name not in _SENTENCES)
+    named = (
+        (name, getattr(step, name)) for name in step.__dataclass_fields__ if name not in _LEFT_OUT
+    )
+    fields = (value for name, value in named if value or name not in _OPTIONAL)
     return [type(step).__name__, *fields]
 
 

@@ -1,108 +1,69 @@
-"""How far the rollouts and other replacements of a fleet are, and what they wait for.
-
-Notes, conditions, commands and the status page use these words.
-"""
+"""How far the rollouts of a fleet are, and what they wait for. Notes, conditions, commands and the status page use these words."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.candidates.outdated import not_serving, pause_of
+from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.phase import Answer, Phase, classify
-from controller.core.model.steps import Blocked, Create, PoolRollout, Prevented
-from controller.core.model.tags import REPLACES
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Create
 from controller.core.protection import suspension
-from controller.core.replace import repair, rollout
-from controller.core.report.phrases import counted, some, time_of_day
-from controller.core.safety import limits
+from controller.core.records import hook_answers, versions
+from controller.core.records.progress import Pause, State, word
+from controller.core.report.phrases import counted, time_of_day
+from controller.core.rollout import advance, failures, members, sources, steps
+from controller.core.rollout.changes import describe_changes
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
+    from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.steps import Plan
+    from controller.core.records.progress import Progress
     from controller.spec.values import Pool
 
-PROGRESS_DEADLINE = timedelta(minutes=10)
-"""How long VMs may take to become ready when there is nothing to change, as in a Deployment of Kubernetes."""
-
-_PROTECTIONS = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED})
-_ON_PURPOSE = _PROTECTIONS | {Prevented.SUSPENDED}
+_OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
+_ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
+"""What the later VMs of every rollout wait for."""
 
 
 def find_rollouts(context: PlanningContext, draft: PlanDraft) -> tuple[PoolRollout, ...]:
     """Return the rollout of each pool. A fleet that is deleted or released has none."""
-    progress = {} if context.fleet.absent else rollout.advance(context)
-    return tuple(
-        _rollout(context, pool, progress[pool.name], draft)
-        for pool in context.fleet.pools
-        if pool.name in progress
-    )
-
-
-def find_repairs(context: PlanningContext, draft: PlanDraft) -> dict[str, datetime]:
-    """Return the unhealthy VMs that later passes replace, each with the earliest time."""
-    if context.fleet.absent or context.fleet.suspended:
-        return {}
-    deleted = {one.name for one in draft.deleted}
-    return {
-        name: due
-        for name, due in repair.find_due_times(context).items()
-        if name not in deleted and context.blockers.may_delete(name)
-    }
-
-
-def find_skipped(context: PlanningContext, draft: PlanDraft) -> Iterator[Blocked]:
-    """Yield the VMs that a rollout or repair skips because of a lock, a hold, instance protection or unreadable locks."""
-    if context.fleet.absent or context.fleet.suspended:
-        return
-    names = {*(one.name for one in rollout.all_outdated(context)), *repair.find_due_times(context)}
-    paused = _paused_vms(context)
-    for name in sorted(names.difference(one.instance for one in draft.blocked)):
-        blocker = context.blockers.by_name.get(name)
-        if blocker and blocker.reason in _PROTECTIONS:
-            yield Blocked(blocker.reason, blocker.detail, name, blocker.until, optional=True)
-        elif blocker and blocker.reason is Prevented.LOCKS_UNREADABLE:
-            yield Blocked(blocker.reason, blocker.detail, name, optional=name in paused)
-
-
-def _paused_vms(context: PlanningContext) -> set[str]:
-    progress = rollout.advance(context)
-    return {
-        one.name
-        for pool in context.fleet.pools
-        if pool.name in progress and _pause(context, progress[pool.name])
-        for one in rollout.outdated(context, pool, progress[pool.name])
-    }
-
-
-def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[str, ...]:
-    """Return new VMs that have not served for long, and that keep the VMs which they should replace."""
-    if not draft.waiting or _is_moving(context, draft):
-        return ()
-    kept, repaired = {one.instance for one in draft.waiting}, find_repairs(context, draft)
-    return tuple(
-        one.name
-        for one in context.by_phase.staying
-        if one.instance.tags.get(REPLACES) in kept
-        and one.name not in repaired
-        and any(is_late for _, is_late in _not_serving(context, [one]))
-    )
+    progress = {} if context.fleet.absent else advance.advance(context)
+    pools = (pool for pool in context.fleet.pools if pool.name in progress)
+    return tuple(_rollout(context, pool, progress[pool.name], draft) for pool in pools)
 
 
 def describe(one: PoolRollout) -> str:
-    """Say how far a rollout is and what it waits for; empty if there is nothing to replace, or no rollout was requested."""
-    if not one.outdated or one.idle:
+    """Say how far a rollout is and what it waits for; empty if it is complete, or no rollout was requested."""
+    if one.idle or not (one.outdated or one.proving or one.is_rolled_back):
         return ""
     where = f" of pool {one.pool}" if one.pool else ""
+    if one.is_rolled_back:
+        why = "new VMs failed" if one.cause else "a person undid it"
+        verb = "has" if one.updated == 1 else "have"
+        words = f"rollout{where} rolled back, because {why}: {one.updated} of {one.desired} VMs {verb} the earlier template"
+        waits = (
+            one.waits
+            if one.outdated
+            else "edit the template, or try again with `evenkeel rollout restart`"
+        )
+        return f"{words}; {waits}" if waits else words
     verb = "is" if one.updated == 1 else "are"
-    words = f"rollout{where}: {one.updated} of {one.desired} VMs {verb} up to date"
-    if one.state != rollout.State.DONE.word:
+    words = (
+        f"rollout{where}: {min(one.updated, one.desired)} of {one.desired} VMs {verb} up to date"
+    )
+    if one.state != word(State.DONE):
         words += f", step {one.step} of {one.steps}"
+    if one.failed:
+        words += f", {one.failed} failed"
     return f"{words}; {one.waits}" if one.waits else words
 
 
@@ -111,159 +72,212 @@ def describe_all(plan: Plan) -> str:
     return "; ".join(filter(None, map(describe, plan.rollouts)))
 
 
-def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    """Describe the rollouts that are not complete, and the repairs that are to come."""
-    yield from _repair_notes(context, draft)
-    for one in find_rollouts(context, draft):
+def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator[str]:
+    """Describe the rollouts that are not complete, and images and templates that they lack."""
+    for one in rollouts:
         if one.outdated and one.idle:
             where = f" of pool {one.pool}" if one.pool else ""
             verb = "is" if one.outdated == 1 else "are"
+            why = "from before spec.update was added"
+            if context.observed.exists and context.observed.serials is None:
+                why = "and the scale set has lost the tags that recorded its rollout"
             yield (
-                f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, from before spec.update was added; "
+                f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, {why}; "
                 f"to replace {'it' if one.outdated == 1 else 'them'}: `evenkeel rollout restart {context.fleet.title}`"
             )
         elif words := describe(one):
             yield words
+    for pool, progress in advance.running(context):
+        yield from _without_rollback(context, pool, progress)
+    yield from _missing_versions(context)
+    if context.memory.store_error and rollouts and not context.observed.versions_error:
+        yield f"templates cannot be stored, so a new process could not roll back: {context.memory.store_error}"
 
 
-def _repair_notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    repairs = find_repairs(context, draft)
-    names = [name for name in repairs if name not in context.replacing]
-    if not names:
+def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[str]:
+    if (
+        progress.state is not State.ROLLING
+        or progress.has_failed
+        or progress.good == progress.target
+    ):
         return
-    first = min(repairs[name] for name in names)
-    when = f" at {time_of_day(first, context.now)}" if first > context.now else ""
-    if len(names) == 1:
-        yield f"{names[0]} is unhealthy; unless it recovers, it is replaced{when}"
-    else:
-        start = f", starting{when}" if when else ""
-        yield f"{some(names)} are unhealthy; unless they recover, they are replaced{start}"
+    obstacle, where = (
+        failures.rollback_obstacle(context, progress),
+        f" of pool {pool.name}" if pool.name else "",
+    )
+    if (
+        obstacle
+        and members.outdated(context, pool, progress)
+        and not context.observed.versions_error
+    ):
+        why = (
+            "is not stored here"
+            if obstacle is Pause.TEMPLATE_UNKNOWN
+            else "has an image that no longer exists"
+        )
+        yield f"the earlier template{where} {why}: all new VMs get the new one, and a failure pauses the rollout"
+
+
+def _missing_versions(context: PlanningContext) -> Iterator[str]:
+    for pool in context.fleet.pools if context.observed.missing_images else ():
+        progress = advance.advance(context).get(pool.name)
+        if (
+            progress
+            and progress.image
+            and not sources.existing_version(context, pool.template, progress.image)
+        ):
+            yield f"version {progress.image} of the image no longer exists, so new VMs get the latest one, which was not tried"
 
 
 def _rollout(
-    context: PlanningContext, pool: Pool, entry: rollout.Progress, draft: PlanDraft
+    context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
 ) -> PoolRollout:
-    outdated = rollout.outdated(context, pool, entry)
-    steps = len(context.fleet.update.steps) + 1
-    found = PoolRollout(
-        pool=pool.name,
-        state=entry.state.word,
-        step=min(entry.step + 1, steps),
-        steps=steps,
-        updated=len(_updated(context, pool, entry)),
-        outdated=len(outdated),
-        desired=pool.replicas,
-        idle=entry.state in {rollout.State.IDLE, rollout.State.PAUSED_IDLE},
+    found = _numbers(context, pool, progress)
+    if found.idle or not (found.outdated or found.proving):
+        return replace(found, held=found.is_rolled_back)
+    if stop := _stop(context, progress):
+        is_failure = progress.pause not in {None, Pause.ASKED}
+        return replace(found, waits=stop[0], until=stop[1], held=not is_failure, stuck=is_failure)
+    skipped = steps.skipped(context, pool, progress)
+    is_baking = found.proving or (
+        steps.present_step(context.fleet, progress) and not steps.is_held(context, pool, progress)
     )
-    if not outdated or found.idle:
-        return found
-    if pause := _pause(context, entry):
-        waits, until = pause
-        return replace(found, waits=waits, until=until, held=True)
-    if not any(context.blockers.may_delete(one.name) for one in outdated):
-        return _without_deletable_vm(found, context, outdated)
-    return _running(found, context, pool, entry, draft)
+    if found.outdated == len(skipped) and not is_baking:
+        name, first = next(iter(skipped.items()))
+        until = min((one.until for one in skipped.values() if one.until), default=None)
+        return replace(found, waits=f"{name}: {first.detail}", until=until, held=True)
+    return _running(found, context, pool, progress, draft)
 
 
-def _updated(context: PlanningContext, pool: Pool, entry: rollout.Progress) -> list[Member]:
-    """Return the VMs that have been created from the present template."""
-    return [
-        one
-        for one in context.members_of(pool, context.by_phase.staying)
-        if rollout.is_updated(pool, one, entry.oldest)
-        and classify(one.instance, context.now) is not Phase.CREATING
-    ]
+def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRollout:
+    outdated, count = (
+        len(members.outdated(context, pool, progress)),
+        len(context.fleet.update.steps) + 1,
+    )
+    is_rollback, is_empty = progress.state is State.ROLLED_BACK, not (pool.replicas or outdated)
+    state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
+    good = members.good_version(context, progress)
+    cause = "Failed" if is_rollback and not progress.is_undone else ""
+    return PoolRollout(
+        pool=pool.name,
+        state="Paused" if progress.pause and not is_rollback else word(state),
+        step=min(progress.step + 1, count),
+        steps=count,
+        updated=sum(
+            classify(one.instance, context.now) is not Phase.CREATING
+            for one in members.updated(context, pool, progress)
+        ),
+        outdated=outdated,
+        desired=pool.replicas,
+        idle=state is State.IDLE,
+        proving=state is State.ROLLING and not outdated,
+        failed=progress.failed,
+        cause=word(progress.pause)
+        if progress.pause and progress.pause is not Pause.ASKED
+        else cause,
+        source=progress.good,
+        target=progress.target,
+        changes=describe_changes(good, versions.version_of(pool)) if good else (),
+        image_version=progress.good_image if is_rollback else progress.image,
+    )
 
 
-def _pause(context: PlanningContext, entry: rollout.Progress) -> tuple[str, datetime | None] | None:
-    """Return how a person has stopped a rollout, and until when; None if it is not stopped."""
-    if entry.state is rollout.State.PAUSED:
-        return "it is paused", None
+def _stop(context: PlanningContext, progress: Progress) -> tuple[str, datetime | None] | None:
+    """Return how a rollout was paused or suspended, and until when; None if it was not."""
+    if paused := pause_of(progress):
+        return paused.detail, None
     if context.fleet.suspended:
         return "the fleet is suspended", None
-    for process in (Process.DRIFT, Process.CREATE):
+    for process in (Process.DRIFT, Process.CREATE, Process.DELETE):
         if suspended := suspension.active(context.fleet, process, context.now):
             return suspension.describe(suspended), suspended.until
     return None
 
 
-def _without_deletable_vm(
-    found: PoolRollout, context: PlanningContext, outdated: Sequence[Member]
-) -> PoolRollout:
-    """Add why no outdated VM can be deleted, and whether that is intended."""
-    blockers = [context.blockers.by_name[one.name] for one in outdated]
-    return replace(
-        found,
-        waits=f"{outdated[0].name}: {blockers[0].detail}",
-        until=min((one.until for one in blockers if one.until), default=None),
-        held=all(one.reason in _ON_PURPOSE for one in blockers),
-    )
-
-
 def _running(
-    found: PoolRollout,
-    context: PlanningContext,
-    pool: Pool,
-    entry: rollout.Progress,
-    draft: PlanDraft,
+    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
 ) -> PoolRollout:
     """Add what a rollout waits for, and whether it is stuck."""
-    obstacle = rollout.obstacle(context, pool, entry)
-    until = None if obstacle else _observed_until(context, entry)
-    failing = dict(_not_serving(context, _updated(context, pool, entry)))
-    # New VMs get time to start, even if they are the reason why too many are unhealthy.
-    is_broken = (
-        any(failing.values()) if failing else limits.is_meltdown(context.fleet, context.by_phase)
+    own = [
+        one
+        for one in draft.disruptions
+        if one.pool == pool.name and one.reason in {Reason.DRIFTED, Reason.FAILED}
+    ]
+    is_creating = any(isinstance(one, Create) and one.pool == pool.name for one in draft.steps)
+    if is_creating or any(one.waits is None for one in own):
+        return found
+    if broken := not_serving(context, pool, progress):
+        # Without a time, the failure is not counted, or the VM is not replaced.
+        is_late = broken.until is None or broken.until <= context.now
+        is_stuck = is_late and not _is_moving(context, draft)
+        return replace(
+            found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_stuck
+        )
+    if starting := _starting(context, pool, progress):
+        return replace(found, waits=starting[0], until=starting[1])
+    if baking := _baking(context, pool, progress):
+        return replace(found, waits=baking[0], until=baking[1])
+    return _waiting(found, context, own, draft)
+
+
+def _starting(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> tuple[str, datetime | None] | None:
+    for one in members.staying(context, pool):
+        if classify(one.instance, context.now) is Phase.CREATING:
+            return f"{one.name} is being created", None
+    for one in members.updated(context, pool, progress):
+        if context.health[one.name] is Answer.UNKNOWN and members.is_new(one, progress):
+            until = failures.failing(context, pool, progress).get(one.name)
+            return f"{one.name} has the new template, and it is unknown whether it serves", until
+    return None
+
+
+def _baking(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> tuple[str, datetime | None] | None:
+    end = steps.baked_at(context.fleet, progress)
+    if end is not None and end > context.now:
+        return f"the new VMs must serve until {time_of_day(end, context.now)}", end
+    gate = steps.gate_call(context, pool, progress)
+    if gate is None:
+        return None
+    return (
+        f"the gate: {hook_answers.describe(gate, hook_answers.last_answer(context.memory, gate))}",
+        None,
     )
-    continues = _is_moving(context, draft) or (until is not None and until > context.now)
-    waits = obstacle or next(iter(failing), "") or _waits_for(context, pool, draft, until)
-    return replace(found, waits=waits, until=until, stuck=is_broken and not continues)
+
+
+def _waiting(
+    found: PoolRollout, context: PlanningContext, own: Sequence[Disruption], draft: PlanDraft
+) -> PoolRollout:
+    """Add what the VM waits for that has come furthest. If that is a new VM, say why it cannot be created."""
+    waiting = [(one, one.waits) for one in own if one.waits and not one.waits.instance]
+    waiting.sort(
+        key=lambda pair: (
+            pair[0].stage is Stage.PENDING,
+            pair[1].reason in _ORDINARY,
+            pair[0].stage is Stage.MARKED,
+        )
+    )
+    uncreated = next(
+        (one for one in draft.blocked if one.instance is None and not one.optional), None
+    )
+    if uncreated and (not waiting or waiting[0][1].reason in {Prevented.AVAILABILITY, *_ORDINARY}):
+        return replace(found, waits=uncreated.detail, until=uncreated.until)
+    if not waiting:
+        other = next((one.waits for one in own if one.waits), None)
+        return replace(found, waits=other.detail, until=other.until) if other else found
+    first, waits = waiting[0]
+    is_stuck = (first.needs_person or waits.reason in _OUTAGES) and not _is_moving(context, draft)
+    subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
+    return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
 
 
 def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
-    return bool(draft.steps or context.by_phase.creating or context.by_phase.deleting)
-
-
-def _not_serving(context: PlanningContext, new: Sequence[Member]) -> Iterator[tuple[str, bool]]:
-    """Yield why new VMs are not counted as serving, and whether they have had the time to start."""
-    long_ago = context.now - PROGRESS_DEADLINE
-    for one in new:
-        created = one.instance.created_at
-        is_late = created is None or created < long_ago
-        if context.serving[one.name] is Answer.NO:
-            yield f"{one.name} has the new template and does not serve", is_late
-        elif context.serving[one.name] is Answer.UNKNOWN:
-            yield f"{one.name} has the new template, and it is unknown whether it serves", is_late
-
-
-def _observed_until(context: PlanningContext, entry: rollout.Progress) -> datetime | None:
-    """Return when the VMs of the present step will have served for long enough; None if they do not all serve yet."""
-    steps = context.fleet.update.steps
-    is_observing = entry.state is rollout.State.ROLLING and entry.step < len(steps)
-    if not is_observing or entry.serving_since is None:
-        return None
-    minutes = entry.serving_since + steps[entry.step].bake_minutes
-    return datetime.fromtimestamp(minutes * 60, tz=UTC)
-
-
-def _waits_for(
-    context: PlanningContext, pool: Pool, draft: PlanDraft, until: datetime | None
-) -> str:
-    """Return what happens before the next VM is replaced."""
-    members = context.members_of(pool, context.by_phase.staying)
-    deleted = {one.name for one in draft.deleted}
-    is_creating = any(isinstance(one, Create) and one.pool == pool.name for one in draft.steps)
-    if is_creating or any(one.name in deleted for one in members):
-        return ""
-    starting = [
-        one.name for one in members if classify(one.instance, context.now) is Phase.CREATING
-    ]
-    if starting:
-        return f"{starting[0]} is being created"
-    if until is not None:
-        return f"the new VMs must serve until {time_of_day(until, context.now)}"
-    names = {one.name for one in members}
-    for one in draft.blocked:
-        if one.instance not in names and not one.optional:
-            return one.detail
-    return next((one.detail for one in draft.waiting if one.instance in names), "")
+    return bool(
+        draft.steps
+        or context.by_phase.creating
+        or context.by_phase.deleting
+        or draft.leaving is not None
+    )

@@ -6,10 +6,11 @@ Commands, conditions, metrics and the status page all use this definition, and n
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.members.serving import member_serves
+from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phase import (
     LEAVING,
@@ -20,16 +21,19 @@ from controller.core.model.phase import (
     serves,
 )
 from controller.core.model.pools import assign_pools
-from controller.core.model.steps import Prevented, Sweep
-from controller.core.report import rollout_notes
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Sweep, Tag
+from controller.core.records.marks import out_of_service
+from controller.core.report import disruption_notes, rollout_notes
 from controller.core.report.phrases import counted, some
-from controller.spec.values import DeletionPolicy
+from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from datetime import datetime
 
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
@@ -38,6 +42,20 @@ NOT_AS_DESIRED = "NotAsDesired"
 OUTDATED = "Outdated"
 CANNOT_BE_CHANGED = "CannotBeChanged"
 APPROVAL_NEEDED = "ApprovalNeeded"
+ROLLED_BACK = "RolledBack"
+DRAINED = "InstancesDrained"
+
+_REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
+_BEHIND_OTHERS = frozenset(
+    {
+        Prevented.AVAILABILITY,
+        Prevented.BUDGET,
+        Prevented.ROLLOUT_STEP,
+        Prevented.OTHER_ZONE,
+        Prevented.QUORUM,
+    }
+)
+"""Waits that end only when the work on another VM does."""
 
 _NEEDS_PERSON = {
     Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
@@ -58,13 +76,14 @@ class Mismatch:
     """One reason why a fleet does not match its spec.
 
     ``message`` names what is missing; it is empty if the number of running VMs says it all. ``lasting``: only a person can
-    end it. ``unknown``: the fleet may match, but Azure does not show it.
+    end it. ``unknown``: the fleet may match, but Azure does not show it. ``stalls``: a change does not continue.
     """
 
     reason: str
     message: str = ""
     lasting: bool = False
     unknown: bool = False
+    stalls: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +110,8 @@ def running_vms(fleet: Fleet, observed: Observed) -> Running:
     pools = assign_pools(fleet, observed.owned, now)
     certain: list[Member] = []
     without_power_state: list[Member] = []
-    for member in observed.owned:
+    out = out_of_service(observed)
+    for member in (one for one in observed.owned if one.name not in out):
         pool = pools.get(member.name)
         answer = member_serves(pool, member, now) if pool else serves(member.instance, now)
         if answer is Answer.YES:
@@ -113,9 +133,11 @@ def find_mismatches(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[Misma
     existing = as_it_exists(fleet, observed.scale_set)
     running = running_vms(existing, observed)
     found = (
+        *_rolled_back(plan),
         *_numbers(existing, observed, running, plan),
         *_needing_person(observed, plan),
         *_unhealthy(observed, plan),
+        *_left_to_person(observed, plan),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
@@ -154,6 +176,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         return {}
     now: datetime = observed.observed_at
     leaving = {*plan.remains, *plan.victims}
+    leaving.update(one.instance for one in plan.disruptions if _is_automatic(one))
     found: dict[Phase, list[str]] = {}
     for member in observed.owned:
         phase = classify(member.instance, now)
@@ -161,6 +184,45 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         if phase in _NEEDS_PERSON and is_kept:
             found.setdefault(phase, []).append(member.name)
     return {phase: tuple(names) for phase, names in found.items()}
+
+
+def _is_automatic(one: Disruption) -> bool:
+    """Whether Evenkeel will do something with a VM without a person."""
+    is_forbidden = (
+        one.waits is not None and one.waits.instance is not None and one.waits.until is None
+    )
+    return one.is_outstanding and not one.needs_person and not is_forbidden
+
+
+def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
+    """The VMs will not get the template of the spec."""
+    for one in plan.rollouts:
+        if one.is_rolled_back:
+            yield Mismatch(
+                ROLLED_BACK,
+                rollout_notes.describe(one),
+                lasting=not one.outdated or one.held or one.stuck,
+            )
+
+
+def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """VMs that a person has drained, and those with which a drain, a repair or an operation does not continue."""
+    drained = [
+        one.instance
+        for one in plan.disruptions
+        if one.stage is Stage.RESTING and one.action is Action.DRAIN and one.reason is Reason.ASKED
+    ]
+    if drained:
+        yield Mismatch(
+            DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
+        )
+    stuck = [
+        one for one in plan.disruptions if one.needs_person and one.reason is not Reason.DRIFTED
+    ]
+    first = min(stuck, key=lambda one: one.stage is Stage.PENDING, default=None)
+    if first and first.waits and (first.is_outstanding or first.stage is Stage.RESTING):
+        words = f"{first.instance} {disruption_notes.describe(first, observed.observed_at)}"
+        yield Mismatch(first.waits.reason.value, words, lasting=True, stalls=True)
 
 
 def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> Iterator[Mismatch]:
@@ -174,38 +236,68 @@ def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> 
             # The fleet's numbers can be right while one pool has too many VMs and another too few.
             pools = [f"pool {one.name}: {by_pool[one.name]} of {one.replicas}" for one in short]
             words.append(some(pools))
-        words += filter(None, ["" if fleet.suspended else rollout_notes.describe_all(plan)])
+        words += [] if fleet.suspended else _rollouts(plan)
         yield Mismatch(NOT_AS_DESIRED, "; ".join(words), lasting)
     elif is_changing(plan):
-        rollout = rollout_notes.describe_all(plan) or "changes are planned or in progress"
+        rollout = "; ".join(_rollouts(plan)) or "changes are planned or in progress"
         continues = will_change(plan)
         yield Mismatch(NOT_AS_DESIRED if continues else OUTDATED, rollout, lasting=not continues)
 
 
+def _rollouts(plan: Plan) -> list[str]:
+    """Describe the rollouts that are not complete. A rollback is a mismatch of its own."""
+    return list(
+        filter(
+            None, (rollout_notes.describe(one) for one in plan.rollouts if not one.is_rolled_back)
+        )
+    )
+
+
 def is_changing(plan: Plan) -> bool:
     """Whether changes are planned or in progress. The cleanup of orphaned resources does not count."""
+    is_rolling = plan.rolling or any(one.proving for one in plan.rollouts)
+    is_disrupting = any(
+        one.is_outstanding and (one.stage is not Stage.PENDING or one.reason in _REQUESTS)
+        for one in plan.disruptions
+    )
+    return bool(is_rolling or is_disrupting or _is_moving(plan))
+
+
+def _is_moving(plan: Plan) -> bool:
     steps = any(not isinstance(one, Sweep) for one in plan.steps)
-    is_replacing = plan.replacing or plan.to_replace or plan.leaving is not None or plan.rolling
     in_progress = plan.creating or plan.deleting or plan.installing or plan.scale_set_deleting
-    return bool(steps or is_replacing or in_progress)
+    return bool(steps or in_progress or plan.leaving is not None)
 
 
 def will_change(plan: Plan) -> bool:
     """Whether changes continue without a person. A rollout can be paused, or new VMs do not serve."""
-    rollouts = [one for one in plan.rollouts if rollout_notes.describe(one)]
-    if not (rollouts or plan.broken_successors):
+    rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
+    if _is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
         return True
-    if not all(one.held or one.stuck for one in rollouts):
+    if not (
+        rollouts or plan.broken_successors or any(one.needs_person for one in plan.disruptions)
+    ):
         return True
     # A paused rollout completes the replacements that have begun. One that is stuck does not.
-    if plan.broken_successors or any(one.stuck for one in rollouts):
-        plan = replace(plan, replacing=(), to_replace=())
-    return is_changing(replace(plan, rolling=()))
+    is_stuck = bool(plan.broken_successors) or any(one.stuck for one in rollouts)
+    return any(
+        _is_automatic(one)
+        and not (
+            one.waits
+            and one.waits.reason in _BEHIND_OTHERS
+            and (is_stuck or one.stage is Stage.PENDING)
+        )
+        for one in plan.disruptions
+        if one.stage is not Stage.PENDING or one.reason is not Reason.DRIFTED
+    )
 
 
 def _needs_only_persons(observed: Observed, running: Running, plan: Plan) -> bool:
     """Whether all VMs exist, and only a person can bring back those that do not run."""
     stopped = sum(len(names) for names in needing_person(observed, plan).values())
+    stopped += sum(
+        one.stage is Stage.RESTING and one.action is Action.DRAIN for one in plan.disruptions
+    )
     present = len(running.certain) + len(running.without_power_state) + stopped
     return plan.observed == plan.desired <= present
 
@@ -219,11 +311,15 @@ def _needing_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
 
 def _unhealthy(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     """Unhealthy VMs that are kept. They may recover without a person."""
+    given_up = {
+        one.instance for one in plan.disruptions if one.needs_person and one.stage is Stage.RESTING
+    }
     names = [
         one.name
         for one in observed.owned
         if classify(one.instance, observed.observed_at) is Phase.UNHEALTHY
         and one.name not in plan.victims
+        and one.name not in given_up
     ]
     if plan.desired and names:
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} unhealthy"
@@ -237,17 +333,23 @@ def _fixed(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
 
 def _outdated(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     # The VMs that a rollout replaces are part of its own message.
-    older = [one.instance for one in plan.drift if one.instance not in plan.rolling]
+    rolling, rolled_back = (
+        set(plan.rolling),
+        {one.pool for one in plan.rollouts if one.is_rolled_back},
+    )
+    rolling.update(one.name for one in observed.owned if (one.pool or "") in rolled_back)
+    older = [one.instance for one in plan.drift if one.instance not in rolling]
     if older:
         verb = "differs" if len(older) == 1 else "differ"
         yield Mismatch(OUTDATED, f"{some(older)} {verb} from the template", lasting=True)
-    for name, vms in tag_differences(fleet, observed).items():
+    is_tagging = any(isinstance(step, Tag) and step.reason is Reason.DRIFTED for step in plan.steps)
+    for name, vms in () if is_tagging else tag_differences(fleet, observed).items():
         verb = "has" if len(vms) == 1 else "have"
         yield Mismatch(OUTDATED, f"{some(vms)} {verb} another tag {name}", lasting=True)
 
 
 def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
-    """VMs in zones that were removed from the spec. Evenkeel moves no VM, but a scale-in deletes these first."""
+    """VMs in zones that were removed from the spec. Only rebalancing moves them, but a scale-in deletes these first."""
     found: dict[str, list[str]] = {}
     for member in observed.owned:
         zone, zones = member.instance.zone, fleet.placement.zones
@@ -257,7 +359,7 @@ def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
     for zone, names in sorted(found.items()):
         verb = "is" if len(names) == 1 else "are"
         words = f"{some(names)} {verb} in zone {zone}, which is not in spec.placement.zones"
-        yield Mismatch(OUTDATED, words, lasting=True)
+        yield Mismatch(OUTDATED, words, lasting=fleet.rebalance is None)
 
 
 def _without_power_state(running: Running) -> Iterator[Mismatch]:

@@ -6,29 +6,33 @@ matches its spec, as ``controller.core.report.spec_match`` defines it.
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.protection.suspension import SUSPENDED_FLEET, active
-from controller.core.replace.budget import budget_of
-from controller.core.report import rollout_notes
+from controller.core.report import disruption_notes, rollout_notes
 from controller.core.report.phrases import counted, planned_changes, some
 from controller.core.report.sla import Sla, compute_sla
 from controller.core.report.spec_match import (
     APPROVAL_NEEDED,
     CANNOT_BE_CHANGED,
+    DRAINED,
     INSTANCES_NEED_PERSON,
     OUTDATED,
+    ROLLED_BACK,
     find_mismatches,
     is_changing,
     is_released,
     running_vms,
     will_change,
 )
+from controller.core.safety.budget import budget_of
 from controller.core.safety.limits import is_observe_only
 from controller.spec.values import Process
 
@@ -37,7 +41,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.observed import Observed
-    from controller.core.model.steps import Blocked, Plan
+    from controller.core.model.reasons import Blocked
+    from controller.core.model.steps import Plan
     from controller.core.report.spec_match import Mismatch, Running
     from controller.spec.values import Fleet
 
@@ -67,6 +72,9 @@ OBSERVE_ONLY = "ObserveOnly"
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
+
+_STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
+"""Causes of a pause that have a remedy of their own."""
 
 REPLACEMENT_STUCK = "ReplacementStuck"
 """A new VM has not served for long, so the VM that it should replace is kept."""
@@ -173,6 +181,9 @@ def _missing(fleet: Fleet, running: Running, plan: Plan, now: datetime) -> int:
     by_pool = running.by_pool
     # While VMs are replaced, the spec allows that some are missing.
     replacing = {running.pools[name].name for name in plan.replacing if name in running.pools}
+    replacing |= {
+        one.pool for one in plan.disruptions if one.stage not in {Stage.PENDING, Stage.RESTING}
+    }
     replacing |= {one.pool for one in plan.rollouts if one.outdated and not (one.idle or one.held)}
     allowed = {
         pool.name: budget_of(fleet, pool).missing if pool.name in replacing else 0
@@ -205,9 +216,11 @@ def _reconciling(plan: Plan, *, is_stalled: bool) -> Condition:
     # Deletions that wait for approval make no progress.
     planned = planned_changes(plan)
     rollout = rollout_notes.describe_all(plan)
-    if rollout and will_change(plan) and not is_stalled:
+    running = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
+    if running and will_change(plan) and not is_stalled:
         words = "; ".join(filter(None, [rollout, planned]))
-        return Condition("Reconciling", ConditionStatus.TRUE, "RollingOut", words)
+        reason = "RollingBack" if all(one.is_rolled_back for one in running) else "RollingOut"
+        return Condition("Reconciling", ConditionStatus.TRUE, reason, words)
     if planned:
         return Condition("Reconciling", ConditionStatus.TRUE, "StepsPlanned", planned)
     if changing:
@@ -222,12 +235,21 @@ def _reconciling(plan: Plan, *, is_stalled: bool) -> Condition:
 
 
 def _between_replacements(plan: Plan) -> str:
-    """Say what is being replaced while no VM is created or deleted; empty if nothing is."""
+    """Say what is being replaced, drained or restarted while no VM is created or deleted; empty if nothing is."""
     if plan.obstacles:
         return ""
-    names = {*dict(plan.to_repair), *(plan.replacing if will_change(plan) else ())}
-    if names:
-        return f"{counted(len(names), 'VM')} to replace"
+    continues = will_change(plan)
+    found = Counter(
+        disruption_notes.done_to(one)
+        for one in plan.disruptions
+        if continues
+        and one.is_outstanding
+        and not one.needs_person
+        and not (one.waits and one.waits.instance)
+        if one.stage is not Stage.PENDING or one.reason is not Reason.DRIFTED
+    )
+    if found:
+        return ", ".join(f"{counted(number, 'VM')} to be {what}" for what, number in found.items())
     # Before and after the replacement of a VM, only its record changes.
     return "" if plan.leaving is None else "the scale set records which VMs are replaced"
 
@@ -250,16 +272,26 @@ def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condit
 
 def _stalled_by_vms(plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
     """The condition Stalled of a fleet in which no change is blocked."""
-    if any(one.stuck for one in plan.rollouts):
-        words = rollout_notes.describe_all(plan)
-        return Condition("Stalled", ConditionStatus.TRUE, ROLLOUT_STUCK, words)
+    if stuck := next((one for one in plan.rollouts if one.stuck), None):
+        is_overdue = any(
+            one.waits and one.waits.reason is Prevented.DRAIN_STUCK for one in plan.disruptions
+        )
+        reason = _STUCK_CAUSES.get(
+            stuck.cause, Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
+        )
+        return Condition("Stalled", ConditionStatus.TRUE, reason, rollout_notes.describe_all(plan))
+    if found := next(
+        (one for one in mismatches if one.stalls or (one.reason == ROLLED_BACK and one.lasting)),
+        None,
+    ):
+        return Condition("Stalled", ConditionStatus.TRUE, found.reason, found.message)
     if plan.broken_successors:
         verb = "does" if len(plan.broken_successors) == 1 else "do"
         words = (
             f"a replacement cannot be completed: {some(plan.broken_successors)} {verb} not serve"
         )
         return Condition("Stalled", ConditionStatus.TRUE, REPLACEMENT_STUCK, words)
-    stopped = [one for one in mismatches if one.reason in INSTANCES_NEED_PERSON]
+    stopped = [one for one in mismatches if one.reason in {*INSTANCES_NEED_PERSON, DRAINED}]
     if stopped and not (is_changing(plan) and will_change(plan)):
         words = "; ".join(one.message for one in stopped)
         return Condition("Stalled", ConditionStatus.TRUE, stopped[0].reason, words)

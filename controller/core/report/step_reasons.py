@@ -12,8 +12,10 @@ from controller.core.model.steps import (
     EnsureSet,
     Install,
     MarkSet,
+    Operate,
     Sweep,
     Tag,
+    Traffic,
 )
 
 if TYPE_CHECKING:
@@ -23,6 +25,19 @@ if TYPE_CHECKING:
 
 SET = ""
 """Used in place of a VM name for actions on the scale set."""
+
+_VERBS = {
+    EnsureSet: "ensureSet",
+    Create: "create",
+    Delete: "delete",
+    Tag: "tag",
+    Install: "operate",
+    Operate: "operate",
+    Traffic: "traffic",
+    Sweep: "sweep",
+    MarkSet: "mark",
+    DeleteSet: "deleteSet",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,22 +54,17 @@ def reasons_of(plan: Plan) -> Mapping[tuple[str, str], StepReason]:
 
 
 def _of(step: Step) -> Iterator[tuple[tuple[str, str], StepReason]]:
+    reason, verb = step.reason.value, _VERBS[type(step)]
     match step:
-        case EnsureSet():
-            yield ("ensureSet", SET), StepReason(step.reason.value, step.why)
         case Create():
             why = f"replaces {step.replaces}: {step.why}" if step.replaces else step.why
-            yield ("create", step.instance), StepReason(step.reason.value, why)
+            yield (verb, step.instance), StepReason(reason, why)
         case Delete():
             for victim in step.victims:
-                yield ("delete", victim.instance), StepReason(step.reason.value, victim.why)
-        case Tag():
-            yield ("tag", step.instance), StepReason(step.reason.value, step.why)
-        case Install():
-            yield ("operate", step.instance), StepReason(step.reason.value, step.why)
+                yield (verb, victim.instance), StepReason(reason, victim.why)
+        case Tag() | Install() | Operate() | Traffic():
+            yield (verb, step.instance), StepReason(reason, step.why)
         case Sweep():
-            yield ("sweep", step.name), StepReason(step.reason.value, step.why)
-        case MarkSet():
-            yield ("mark", SET), StepReason(step.reason.value, step.why)
-        case DeleteSet():
-            yield ("deleteSet", SET), StepReason(step.reason.value, step.why)
+            yield (verb, step.name), StepReason(reason, step.why)
+        case EnsureSet() | MarkSet() | DeleteSet():
+            yield (verb, SET), StepReason(reason, step.why)

@@ -16,7 +16,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 
 if TYPE_CHECKING:

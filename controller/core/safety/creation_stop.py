@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import locks, suspension
 from controller.core.safety import limits
 from controller.spec.values import Process

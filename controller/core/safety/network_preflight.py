@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_staying
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.safety.limits import is_observe_only
 from providers.base import NetworkQuestion, balancer_of
 from providers.documents import mapping_in, mappings_in
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed
-    from controller.spec.values import Fleet, Pool
+    from controller.spec.values import Fleet, Pool, Template
     from providers.base import NetworkFacts
 
 _OUTBOUND_HELP = (
@@ -58,7 +58,16 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
 
 def needs_of(pool: Pool) -> NetworkNeeds:
     """The network needs in the template of a pool."""
-    profile = mapping_in(pool.template.document, "networkProfile")
+    return _needs(pool.template)
+
+
+def backend_pools_in(template: Template) -> tuple[str, ...]:
+    """The ids of the load balancer backend pools in a template."""
+    return _needs(template).backend_pools
+
+
+def _needs(template: Template) -> NetworkNeeds:
+    profile = mapping_in(template.document, "networkProfile")
     configurations = [
         mapping_in(entry, "properties")
         for nic in mappings_in(profile, "networkInterfaceConfigurations")

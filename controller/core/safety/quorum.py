@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 
 if TYPE_CHECKING:

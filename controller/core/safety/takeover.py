@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import manager
 from controller.core.model.manager import DELIVERY_TIME
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import MANAGER
 from controller.core.safety.approvals import takeover_token
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Reason
+from controller.core.model.reasons import Reason
 
 if TYPE_CHECKING:
     from controller.core.model.steps import Plan

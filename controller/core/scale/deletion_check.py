@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup import fleet_deletion
 from controller.core.model import serials
+from controller.core.model.disruptions import Stage
 from controller.core.model.observed import Serials
-from controller.core.model.phase import FAILED_OR_EVICTED, Phase, classify
-from controller.core.model.steps import REPLACEMENTS, Reason
+from controller.core.model.phase import FAILED_OR_EVICTED, Answer, Phase, classify, serves
+from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.protection import deletion_blockers
 from controller.core.safety import takeover
 from controller.core.scale.batches import delete_batch
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -51,7 +53,19 @@ def needs_fresh_observation(fleet: Fleet, plan: Plan) -> bool:
     not matter while nothing can be deleted, because a batch is still running or an approval is missing.
     """
     is_counted = any(step.reason in _DEPEND_ON_COUNT for step in plan.deletes)
-    return is_counted and bool(delete_batch(fleet, plan))
+    return (is_counted and bool(delete_batch(fleet, plan))) or _takes_out_of_service(plan)
+
+
+def _takes_out_of_service(plan: Plan) -> bool:
+    """Whether a VM that may serve is about to be drained or restarted."""
+    restarts = any(
+        step.action not in {Action.UPDATE, Action.START} and step.reason is not Reason.UNHEALTHY
+        for step in plan.operations
+    )
+    begins = plan.leaving is not None and any(
+        one.stage is Stage.DRAINING for one in plan.disruptions
+    )
+    return restarts or begins or any(step.stops for step in plan.traffic)
 
 
 def confirm_victims(
@@ -132,4 +146,6 @@ def _why_unsuitable(member: Member | None, reason: Reason | None, now: datetime)
         return "it is already being deleted"
     if reason in {Reason.FAILED_CREATE, Reason.EVICTED} and phase not in FAILED_OR_EVICTED:
         return f"its state has changed ({phase.value})"
+    if reason is Reason.UNHEALTHY and serves(member.instance, now) is Answer.YES:
+        return "it serves again"
     return ""

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Answer, depends_on_unknown_power
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.scale.catalog_changes import catalog_after
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Blocked
+    from controller.core.model.reasons import Blocked
 
 ONE_IN = 20
 _NO_ROOM = frozenset(

@@ -16,21 +16,21 @@ from controller.core.capacity.offerings import PoolOfferings, QuotaBudget
 from controller.core.context import pending_deletions
 from controller.core.model import unavailable_offerings
 from controller.core.model.phase import Answer
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.model.unclaimed import block as block_unclaimed
 from controller.core.safety import limits, network_preflight
 from controller.core.safety.availability import count_serving
 from controller.core.safety.creation_stop import creation_stop
 from controller.core.safety.quorum import voting_group
-from controller.core.scale import early_deletion, victims
+from controller.core.scale import early_deletion, substitutes, victims
 from controller.core.scale.victim_order import VictimSelection
 from controller.spec.values import WhenUnsatisfiable
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
-    from controller.core.capacity.placement import PlacementResult
+    from controller.core.capacity.placement import PlacementChoice, PlacementResult
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Victim
@@ -263,10 +263,13 @@ def _guards(
         if one.name in context.replacing and one.name not in counted
     ]
     present = (*staying, *replaced)
-    availability = count_serving(context, present, missing)
+    guards: tuple[DeletionGuard, ...] = (
+        *substitutes.guards(context, staying),
+        count_serving(context, present, missing),
+    )
     if context.fleet.quorum is None:
-        return (availability,)
-    return availability, voting_group(context, (*present, *context.by_phase.outside))
+        return guards
+    return *guards, voting_group(context, (*present, *context.by_phase.outside))
 
 
 def _budget(context: PlanningContext) -> QuotaBudget:
@@ -317,7 +320,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
     context = replace(current.context, topology=topology)
     layout = context.layout(pool, current.staying, current.others(pool))
     selection = VictimSelection(
-        pool=pool,
+        pool=context.as_wanted(pool),
         scale_in=context.fleet.scale_in,
         topology=context.topology,
         layout=layout,
@@ -326,6 +329,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         now=context.now,
         unanswered=_requested_before(context),
         ranks=current.ranks,
+        drained={name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN},
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
     # New VMs of other pools are placed as if those that wait for them were already deleted.
@@ -353,30 +357,73 @@ def _requested_before(context: PlanningContext) -> frozenset[str]:
 
 
 def _grow(current: _Round, pool: Pool, units: int) -> PoolChange:
+    """Create VMs, with the last proven template beyond what the step of a rollout allows."""
+    source = current.context.sources.get(pool.name)
+    allowed = units if source is None or source.allowed is None else min(units, source.allowed)
+    if source is None or allowed == units:
+        return _create(current, pool, pool, units)
+    if source.earlier is None:
+        change = _create(current, pool, pool, allowed)
+        return replace(
+            change, blocked=(*change.blocked, *filter(None, [source.blocked] * (units - allowed)))
+        )
+    # These come first, because they replace VMs that are lost, and the others VMs that still serve.
+    earlier = replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
+    first = _create(current, pool, earlier, units - allowed)
+    choices = tuple(
+        replace(one, is_earlier=True) for one in (first.placed.choices if first.placed else ())
+    )
+    rest = (
+        _create(current, pool, pool, allowed, choices)
+        if allowed
+        else replace(first, placed=None, blocked=())
+    )
+    placed = placement.PlacementResult(
+        (*choices, *(rest.placed.choices if rest.placed else ())), ()
+    )
+    return replace(rest, placed=placed, blocked=(*first.blocked, *rest.blocked))
+
+
+def _create(
+    current: _Round, pool: Pool, version: Pool, units: int, before: Sequence[PlacementChoice] = ()
+) -> PoolChange:
+    """Place VMs of a pool with the template and sizes of ``version``, after those that were placed ``before``."""
     context = current.context
     layout = context.layout(pool, current.staying, current.others(pool))
+    if context.replacing:
+        # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
+        replaced = (one for one in context.by_phase.staying if one.name in context.replacing)
+        layout = replace(
+            layout,
+            active=Counter(layout.active) + context.domains(context.members_of(pool, replaced)),
+        )
+    if before:
+        counts = Counter(layout.counts)
+        counts.update(one.cell for one in before)
+        layout = replace(layout, counts=counts)
     present = layout.by_domain()
-    stop = creation_stop(context) or network_preflight.creation_blocker(context, pool)
+    stop = creation_stop(context) or network_preflight.creation_blocker(context, version)
     if stop:
         return PoolChange(pool, present, present, blocked=(stop,) * units)
-    returning = pending_deletions.may_return(context, pool)[:units]
+    returning = () if before else pending_deletions.may_return(context, pool)[:units]
     units -= len(returning)
     fitting = max(0, min(units, current.room))
-    addressed, full_subnet = _with_address(current, pool, fitting)
+    addressed, full_subnet = _with_address(current, version, fitting)
+    taken = Counter(one.cell.domain for one in before)
     request = placement.PlacementRequest(
-        pool=pool,
+        pool=version,
         placement=context.fleet.placement,
         topology=context.topology,
         layout=layout,
-        offers=PoolOfferings(pool, context.observed.catalog, context.memory),
+        offers=PoolOfferings(version, context.observed.catalog, context.memory),
         sizes=Counter(
             member.instance.size.lower() for member in context.members_of(pool, current.staying)
         ),
-        domain_room=_domain_room(current),
+        domain_room={name: room - taken[name] for name, room in _domain_room(current).items()},
     )
     placed = placement.place(request, addressed, current.budget)
     current.room -= len(placed.choices)
-    for subnet, each in network_preflight.needs_of(pool).subnets.items():
+    for subnet, each in network_preflight.needs_of(version).subnets.items():
         current.addresses[subnet.lower()] += each * len(placed.choices)
     after = present + Counter(choice.cell.domain for choice in placed.choices)
     limit = limits.set_limit(context.fleet)

@@ -32,11 +32,13 @@ class Tier(IntEnum):
     """Named in ``scaleIn.remove``."""
     NOT_SERVING = 2
     """Not serving, under HealthFirst."""
-    SUBSTITUTE = 3
+    DRAINED = 3
+    """Chosen by an earlier pass, and taken out of service."""
+    SUBSTITUTE = 4
     """Created to replace a VM of the pool that is kept after all."""
-    OUTSIDE = 4
+    OUTSIDE = 5
     """In a domain that is not eligible."""
-    SPREAD = 5
+    SPREAD = 6
     """All others: the spread decides."""
 
 
@@ -64,6 +66,7 @@ class VictimSelection:
         mix: How many VMs of each priority should remain.
         now: Time of the plan.
         unanswered: VMs whose deletion was requested, and got no response or failed.
+        drained: VMs that are being drained for a scale-in.
         ranks: The ranks found so far, by VM name.
     """
 
@@ -75,6 +78,7 @@ class VictimSelection:
     mix: Mapping[Priority, int]
     now: datetime
     unanswered: Collection[str] = ()
+    drained: Collection[str] = ()
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
 
     @cached_property
@@ -182,8 +186,9 @@ def _tier(selection: VictimSelection, member: Member) -> Tier:
     not_serving = classify(member.instance, selection.now) in NOT_SERVING
     if not_serving and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
         return Tier.NOT_SERVING
+    if member.name in selection.drained:
+        return Tier.DRAINED
     if _is_substitute(selection, member):
         return Tier.SUBSTITUTE
-    if selection.topology.domain_of(member) not in selection.topology.eligible:
-        return Tier.OUTSIDE
-    return Tier.SPREAD
+    is_eligible = selection.topology.domain_of(member) in selection.topology.eligible
+    return Tier.SPREAD if is_eligible else Tier.OUTSIDE

@@ -24,6 +24,11 @@ if TYPE_CHECKING:
 
 UNANSWERED = "its deletion was requested before, without success so far"
 
+_TIERS = {
+    Tier.UNANSWERED: UNANSWERED,
+    Tier.NAMED: "named in scaleIn.remove",
+    Tier.DRAINED: "the scale-in chose it earlier, and it was taken out of service",
+}
 _DEFECTS = {
     Quality.DEGRADED: "is degraded: its last operation or an extension failed",
     Quality.OUTDATED: "has an outdated template",
@@ -76,11 +81,8 @@ class _Explainer:
 
     def _why_tier(self, cell: Cell, member: Member) -> str:
         """Return the reason of a VM that is deleted regardless of the spread; empty for others."""
-        match preference_of(self._selection, member).tier:
-            case Tier.UNANSWERED:
-                return UNANSWERED
-            case Tier.NAMED:
-                return "named in scaleIn.remove"
+        tier = preference_of(self._selection, member).tier
+        match tier:
             case Tier.NOT_SERVING:
                 return f"it is not serving ({classify(member.instance, self._selection.now).value})"
             case Tier.SUBSTITUTE:
@@ -88,7 +90,7 @@ class _Explainer:
             case Tier.OUTSIDE:
                 name = self._selection.topology.name(cell.domain)
                 return f"{name} is not eligible for this fleet"
-        return ""
+        return _TIERS.get(tier, "")
 
     def _why_domain(self, domain: str) -> str:
         """Compare the domain of the victim with the others."""

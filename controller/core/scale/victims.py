@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Protocol
 from controller.core.capacity import spread
 from controller.core.capacity.spread import Cell, DeletePreference, cell_of
 from controller.core.model.phase import depends_on_unknown_power
-from controller.core.model.steps import Blocked, Prevented, Victim
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.scale.victim_order import (
     Tier,
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from controller.core.model.observed import Member
+    from controller.core.model.steps import Victim
     from controller.core.protection.deletion_blockers import DeletionBlockers
 
 _NO_SUBSTITUTE = DeletionBlocker(

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.report.conditions import changed
 from controller.core.report.events import Event, EventReason
 from controller.core.report.observed_events import blocked_events, failure_text, offering_text

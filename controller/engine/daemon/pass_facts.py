@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.report.conditions import PassFacts, StopCause
 from controller.core.report.events import EventReason
 from providers.errors import (

@@ -13,8 +13,8 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.steps import Prevented
-from controller.core.report.rollout_notes import PROGRESS_DEADLINE
+from controller.core.model.reasons import Prevented
+from controller.core.report.disruption_notes import PROGRESS_DEADLINE
 from controller.core.report.spec_match import will_change
 from controller.engine.reconcile.other_fleets import fleets_of_command
 from controller.engine.reconcile.outcome import Verb
@@ -183,6 +183,8 @@ class _Progress:
         if plan.obstacles:
             return self._is_blocked(report, plan, deadline)
         ends = [end for end in plan.continues_at if end > report.ended_at]
+        if _waits_for_window(plan, deadline):
+            return True
         if _any_before(ends, deadline) or (ends and will_change(plan)):
             # A rollout observes its new VMs or is suspended until then, or an unhealthy VM gets time to recover.
             return False
@@ -217,6 +219,13 @@ def _wait_seconds(report: PassReport) -> int:
         return SETTLED_SECONDS
     in_progress = (report.changed or report.in_flight) and report.verdict is not Verdict.THROTTLED
     return min(report.next_pass_seconds, POLL_SECONDS) if in_progress else report.next_pass_seconds
+
+
+def _waits_for_window(plan: Plan, deadline: datetime) -> bool:
+    """Whether all remaining work waits for a window that opens after the deadline."""
+    waits = [one.waits for one in plan.disruptions if one.is_outstanding]
+    is_closed = any(one and one.reason is Prevented.WINDOW for one in waits)
+    return is_closed and not _any_before(plan.continues_at, deadline)
 
 
 def _any_before(moments: Iterable[datetime], deadline: datetime) -> bool:

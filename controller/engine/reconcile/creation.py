@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags, unavailable_offerings
 from controller.core.model.observed import Memory
 from controller.core.model.serials import late_requests_until, note_answers
+from controller.core.records import versions
 from controller.core.scale import batches, creation_room
 from controller.engine.reconcile.instance_requests import instance_request
 from controller.engine.reconcile.observe import observe_members
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import UnavailableOffering
     from controller.core.model.steps import Create
     from controller.engine.reconcile.outcome import ExecutionContext, Outcome, Progress
-    from controller.spec.values import Template
+    from controller.spec.values import Pool, Template
 
 _CERTAINLY_REFUSED = (OfferingError, QuotaExceeded, Rejected, Locked, Forbidden)
 _FAILS_AGAIN = (OfferingError, QuotaExceeded, Rejected, NotFound)
@@ -94,7 +95,7 @@ def _with_room(
     """Keep the creations that have room after the deletions that were accepted so far."""
     outcomes = progress.outcomes
     deleted = {one.instance or "" for one in outcomes if one.verb is Verb.DELETE and one.accepted}
-    leaving = deleted | set(work.plan.replacing)
+    leaving = deleted | set(work.plan.substituted)
     lacking = creation_room.missing_by_pool(work.fleet, work.observed, leaving)
     room = creation_room.split_creations(steps, lacking)
     unsent = [
@@ -136,9 +137,8 @@ class _Waves:
 
     async def _attempt(self, step: Create) -> ProviderError | None:
         try:
-            await self._work.provider.create(
-                self._work.fleet.ref, instance_request(self._work.fleet, step)
-            )
+            fleet = replace(self._work.fleet, pools=(self._pool(step),))
+            await self._work.provider.create(fleet.ref, instance_request(fleet, step))
         except ProviderError as error:
             if isinstance(error, Conflict) and error.code != PRECONDITION_FAILED:
                 # Not an existing VM, but another operation. It may last for hours, so this is a refusal like any other.
@@ -182,8 +182,10 @@ class _Waves:
         )
 
     def _template(self, step: Create) -> Template:
-        pools = self._work.fleet.pools
-        return next(pool.template for pool in pools if pool.name == step.pool)
+        return self._pool(step).template
+
+    def _pool(self, step: Create) -> Pool:
+        return versions.pool_for(self._work.fleet, self._work.observed, step)
 
     def _learn(self, step: Create, error: ProviderError | None, *, taken: bool) -> None:
         self.progress = self.progress.with_outcomes(_outcome(step, error, taken=taken))

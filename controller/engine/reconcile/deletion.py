@@ -19,7 +19,7 @@ from controller.core.model import tags
 from controller.core.model.phase import Phase, classify
 from controller.core.model.serials import serial_of
 from controller.core.model.snapshots import parse_serials, read_snapshot
-from controller.core.replace import marks
+from controller.core.records import marks
 from controller.core.scale import batches, deletion_check
 from controller.engine.reconcile.observe import observe_members
 from controller.engine.reconcile.outcome import (

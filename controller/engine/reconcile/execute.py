@@ -6,24 +6,28 @@ The order of the steps makes a crash at any point harmless:
 2. Create the scale set if necessary, with the serial numbers of the new VMs reserved in its tags.
 3. Add or remove the mark of a fleet that is being deleted. No VM is deleted in the same pass.
 4. Reserve serial numbers if the plan needs more. A name is used only after it was reserved.
-5. Change tags of VMs.
-6. Delete VMs, after observing them and their locks again.
-7. Create VMs under their reserved names. A creation never changes an existing VM.
-8. Delete an empty scale set if the fleet is deleted, or else update its tags.
-9. Install extensions on running VMs. A crash before that only delays them.
-10. Delete orphaned resources of deleted VMs, after observing each again.
+5. Change tags of VMs, change VMs in place, and take VMs out of load balancers or put them back.
+6. Record restarts and other operations on the scale set, and send them.
+7. Delete VMs, after observing them and their locks again.
+8. Create VMs under their reserved names. A creation never changes an existing VM.
+9. Delete an empty scale set if the fleet is deleted, or else update its tags.
+10. Install extensions on running VMs. A crash before that only delays them.
+11. Delete orphaned resources of deleted VMs, after observing each again.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core import guard
+from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
+from controller.core.records import memory_updates
 from controller.engine.reconcile.creation import create_members
 from controller.engine.reconcile.deletion import batch_may_run, delete_members
 from controller.engine.reconcile.extension_install import install_extensions
+from controller.engine.reconcile.operations import change_traffic, operate_members, update_in_place
 from controller.engine.reconcile.orphan_cleanup import clean_up_orphans
 from controller.engine.reconcile.outcome import (
     PASS_ENDING_ERRORS,
@@ -74,6 +78,9 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await mark_set(work, progress)
     progress = await reserve(work, progress)
     progress = await change_tags(work, progress)
+    work, progress = await update_in_place(work, progress)
+    progress = await change_traffic(work, progress)
+    progress = await operate_members(work, progress)
     progress = await delete_members(work, progress)
     progress = await create_members(work, progress)
     progress = await delete_set(work, progress)
@@ -100,4 +107,9 @@ async def change_tags(work: ExecutionContext, progress: Progress) -> Progress:
             progress = progress.with_failure(refused(Verb.TAG, step.instance, error))
         else:
             progress = progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why))
+            if step.reason is Reason.DRIFTED:
+                memory = memory_updates.after_tagging(
+                    progress.memory, work.fleet, step.instance, work.clock.now
+                )
+                progress = replace(progress, memory=memory)
     return progress

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.members import extensions
 from controller.core.model.pools import assign_pools
 from controller.core.model.snapshots import read_snapshot
+from controller.core.records import versions
 from controller.core.scale import batches
 from controller.engine.reconcile.observe import observe_members
 from controller.engine.reconcile.outcome import Verb, accepted, not_sent, refused
@@ -75,6 +76,7 @@ async def _observe(work: ExecutionContext, steps: Sequence[Install]) -> Mapping[
     names = [step.instance for step in steps]
     snapshot = await observe_members(work.fleet, work.provider, work.clock, names=names)
     fresh = read_snapshot(work.fleet.ref, snapshot, work.observed.catalog)
+    fresh = versions.with_versions(fresh, work.observed.versions)
     return {member.name.lower(): member for member in fresh.owned}
 
 
@@ -92,7 +94,7 @@ async def _install(work: ExecutionContext, step: Install, members: Mapping[str, 
     if progress.state is not extensions.ExtensionState.DUE or progress.extension != step.extension:
         sentence = f"{step.extension} is no longer due on {step.instance}; the next pass decides"
         return not_sent(Verb.OPERATE, step.instance, sentence)
-    document = dict(extensions.template_extensions(pool))[step.extension]
+    document = dict(extensions.extensions_of(pool, member))[step.extension]
     operation = InstallExtension(step.extension, document)
     try:
         await work.provider.operate(work.fleet.ref, step.instance, operation)

@@ -19,7 +19,8 @@ from controller.core.model import tags, unavailable_offerings
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
-from controller.core.replace import repair
+from controller.core.records import memory_updates
+from controller.core.replace import reads
 from controller.core.safety import network_preflight
 from controller.engine.system.deadline import DeadlinePassed
 from providers.base import OrphanQuery
@@ -86,7 +87,14 @@ async def observe_fleet(
 
     observed = replace(observed, catalog=await with_retries(read_catalog, clock))
     known = unlisted.forget_if_outdated(fleet, observed, memory or Memory())
-    names = unlisted.names_to_read(fleet, observed, known)
+    names = tuple(
+        dict.fromkeys(
+            (
+                *unlisted.names_to_read(fleet, observed, known),
+                *reads.names_to_read(fleet, observed, known),
+            )
+        )
+    )
     if names:
         found = await observe_members(fleet, provider, clock, names=names)
         observed = update_members(ref, observed, found, names)
@@ -232,7 +240,7 @@ def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> M
     remembered = unavailable_offerings.remember(memory or Memory(), known, now)
     learned = unavailable_offerings.learn_from_failures(remembered, observed, now)
     pending = pending_deletions.remember(learned, observed, now)
-    pending = repair.remember(pending, observed, now)
+    pending = memory_updates.after_observation(pending, observed, now)
     return owned_by_deleted.after_observation(
         failed_deletions.remember(pending, observed, now), observed
     )

@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.engine.services.interfaces import NO_SERVICES, Services
 from providers.errors import PRECONDITION_FAILED, Conflict, LeaseLost, NotRecorded, Throttled
 
 if TYPE_CHECKING:
@@ -42,6 +41,7 @@ class Verb(StrEnum):
     DELETE_SET = "deleteSet"
     OPERATE = "operate"
     SWEEP = "sweep"
+    TRAFFIC = "traffic"
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,11 @@ class Outcome:
     @property
     def has_failed(self) -> bool:
         """Whether its error counts against the pass. Extensions and orphaned resources often have to wait for their VM."""
-        waits = isinstance(self.error, Conflict) and self.verb in {Verb.OPERATE, Verb.SWEEP}
+        waits = isinstance(self.error, Conflict) and self.verb in {
+            Verb.OPERATE,
+            Verb.SWEEP,
+            Verb.TRAFFIC,
+        }
         return self.is_reported and not waits
 
 
@@ -80,7 +84,6 @@ class ExecutionContext:
     plan: Plan
     provider: Provider
     clock: Clock
-    services: Services = NO_SERVICES
 
 
 @dataclass(frozen=True, slots=True)

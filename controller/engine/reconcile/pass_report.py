@@ -84,10 +84,14 @@ class PassReport:
 
     @property
     def in_flight(self) -> bool:
-        """Whether VMs are being created, deleted or extended, or the scale set is being deleted."""
+        """Whether VMs are being created, deleted, extended, drained or restarted, or the scale set is being deleted."""
         plan = self.plan
         return plan is not None and bool(
-            plan.creating or plan.deleting or plan.installing or plan.scale_set_deleting
+            plan.creating
+            or plan.deleting
+            or plan.installing
+            or plan.scale_set_deleting
+            or any(one.is_in_flight for one in plan.disruptions)
         )
 
     @property

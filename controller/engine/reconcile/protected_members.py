@@ -9,9 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.disruptions import Stage
 from controller.core.plan import plan
 from controller.core.scale.batches import MAX_DELETE_BATCH, delete_batch
 from controller.engine.reconcile.observe import with_retries
+from controller.spec.values import Action
 from providers.base import ProtectionReader
 
 if TYPE_CHECKING:
@@ -51,7 +53,15 @@ async def without_protected(
 
 
 def _candidates(fleet: Fleet, planned: Plan) -> frozenset[str]:
-    return frozenset((*planned.victims[:MAX_DELETE_BATCH], *delete_batch(fleet, planned)))
+    # VMs are read when they are marked or drained, so that no other VM is created for one that must stay.
+    begun = (
+        one.instance
+        for one in planned.disruptions
+        if one.action is Action.REPLACE and planned.leaving is not None
+        if one.stage is Stage.DRAINING
+        or (one.stage is Stage.MARKED and one.instance not in planned.replacing)
+    )
+    return frozenset((*planned.victims[:MAX_DELETE_BATCH], *delete_batch(fleet, planned), *begun))
 
 
 def _marked(observed: Observed, protected: Collection[str]) -> Observed:

@@ -17,9 +17,12 @@ from controller.core.desired import large_removal
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
+from controller.core.records import hook_answers, memory_updates
 from controller.core.report import status
 from controller.core.safety import limits
 from controller.core.scale import deletion_check
+from controller.engine.lifecycle.surroundings import check_images, read_backend_pools
+from controller.engine.lifecycle.templates import load_templates, save_templates
 from controller.engine.reconcile.execute import execute
 from controller.engine.reconcile.observe import observe_each_member, observe_fleet
 from controller.engine.reconcile.other_fleets import OtherFleets, fleets_of_command
@@ -33,6 +36,8 @@ from providers.errors import ProviderError, Throttled
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
+    from controller.core.model.observed import Observed
+    from controller.core.model.steps import Plan
     from controller.engine.reconcile.outcome import Outcome
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
@@ -80,7 +85,9 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
         observe_only=limits.is_observe_only(fleet),
         memory=memory or Memory(),
     )
-    planned = await _with_errors(_plan(fleet, provider, clock, initial, others), initial, clock)
+    planned = await _with_errors(
+        _plan(fleet, provider, clock, initial, others, services), initial, clock
+    )
     return (
         planned
         if dry_run
@@ -99,16 +106,20 @@ async def apply_plan(
     wrap_provider: ProviderWrapper | None = None,
     services: Services = NO_SERVICES,
 ) -> PassReport:
-    """Execute the plan of a dry run, and nothing else. Nothing is raised.
+    """Execute the plan of a dry run. Nothing is raised.
 
+    If ``services`` has hooks and the plan waits for some, they are called first, and the plan is made again with their answers.
     A report without a plan is returned unchanged.
     """
     started = replace(planned, dry_run=False)
-    if planned.plan is None or planned.observed is None:
+    started = await _with_errors(
+        _prepare(fleet, provider, clock, started, services), started, clock
+    )
+    if started.plan is None or started.observed is None or started.error or started.incident:
         return started
-    through = provider if wrap_provider is None else wrap_provider(fleet, planned, provider)
-    existing = as_it_exists(fleet, planned.observed.scale_set)
-    work = ExecutionContext(existing, planned.observed, planned.plan, through, clock, services)
+    through = provider if wrap_provider is None else wrap_provider(fleet, started, provider)
+    existing = as_it_exists(fleet, started.observed.scale_set)
+    work = ExecutionContext(existing, started.observed, started.plan, through, clock)
     return await _with_errors(_execute(work, started), started, clock)
 
 
@@ -158,6 +169,7 @@ async def _plan(
     clock: Clock,
     initial: PassReport,
     others: OtherFleets | None,
+    services: Services,
 ) -> PassReport:
     try:
         observation = await observe_fleet(fleet, provider, clock, memory=initial.memory)
@@ -165,35 +177,85 @@ async def _plan(
         if others is not None:
             others.add_failure(fleet)
         raise
-    observed = observation.observed
+    observed, memory = await load_templates(
+        fleet, services.templates, observation.observed, observation.memory
+    )
+    observed, memory = await check_images(fleet, provider, observed, memory)
+    observed = await read_backend_pools(fleet, provider, observed)
     # The plan is made for the time of the observation, so that a saved observation gives the same plan.
-    planned = plan(fleet, observed, observation.memory, observed.observed_at)
+    planned = plan(fleet, observed, memory, observed.observed_at)
     if others is not None:
-        others.add(fleet, observed)
-        if large_removal.is_requested(fleet, observed, planned):
-            observed = replace(observed, others=await others.removals(fleet))
-            planned = plan(fleet, observed, observation.memory, observed.observed_at)
-        if others.same_name is not None and planned.steps and not observed.exists:
-            observed = replace(observed, same_name=await others.same_name(fleet))
-            planned = plan(fleet, observed, observation.memory, observed.observed_at)
-    # Reading every VM by name costs one request each, so it is done only if VMs are to be deleted now (decision
-    # 0018). The plan is then made again from the start.
+        observed, planned = await _with_others(fleet, others, observed, memory, planned)
+    report = await _confirmed(
+        fleet, provider, clock, replace(initial, memory=memory), observed, planned
+    )
+    if observation.unconfirmed and report.plan and _depends_on_count(report.plan):
+        raise observation.unconfirmed
+    return report
+
+
+def _depends_on_count(planned: Plan) -> bool:
+    is_disrupting = planned.operations or any(step.stops for step in planned.traffic)
+    return bool(planned.creates or planned.deletes or planned.hook_calls or is_disrupting)
+
+
+async def _with_others(
+    fleet: Fleet, others: OtherFleets, observed: Observed, memory: Memory, planned: Plan
+) -> tuple[Observed, Plan]:
+    """Plan again with what other fleets remove, and with scale sets of the same name, if the plan depends on them."""
+    others.add(fleet, observed)
+    if large_removal.is_requested(fleet, observed, planned):
+        observed = replace(observed, others=await others.removals(fleet))
+        planned = plan(fleet, observed, memory, observed.observed_at)
+    if others.same_name is not None and planned.steps and not observed.exists:
+        observed = replace(observed, same_name=await others.same_name(fleet))
+        planned = plan(fleet, observed, memory, observed.observed_at)
+    return observed, planned
+
+
+async def _confirmed(
+    fleet: Fleet,
+    provider: Provider,
+    clock: Clock,
+    before: PassReport,
+    observed: Observed,
+    planned: Plan,
+) -> PassReport:
+    """Return the report with a plan that relies on no outdated list, and on no VM without its protection."""
+    memory = before.memory
+    # Reading every VM by name costs one request each, so it is done only if VMs are to be deleted or taken out of service now
+    # (decision 0018). The plan is then made again from the start.
     if deletion_check.needs_fresh_observation(fleet, planned):
         observed = await observe_each_member(fleet, provider, clock, observed)
-        planned = plan(fleet, observed, observation.memory, observed.observed_at)
-    observed, planned = await without_protected(
-        fleet, provider, clock, observed, observation.memory, planned
-    )
-    if observation.unconfirmed and (planned.creates or planned.deletes):
-        raise observation.unconfirmed
+        planned = plan(fleet, observed, memory, observed.observed_at)
+    observed, planned = await without_protected(fleet, provider, clock, observed, memory, planned)
     return replace(
-        initial,
+        before,
         ended_at=clock.now,
         next_pass_seconds=planned.next_pass_seconds,
         observed=observed,
-        memory=replace(observation.memory, overshoot_frozen=planned.overshoot_frozen),
+        memory=memory_updates.after_plan(memory, planned, observed.observed_at),
         plan=planned,
         status=status.compute_status(fleet, observed, planned),
+    )
+
+
+async def _prepare(
+    fleet: Fleet, provider: Provider, clock: Clock, started: PassReport, services: Services
+) -> PassReport:
+    """Store the templates and call the hooks. If the plan depends on the result, make it again."""
+    observed, planned = started.observed, started.plan
+    if observed is None or planned is None:
+        return started
+    memory = await save_templates(fleet, services.templates, observed, planned, started.memory)
+    if planned.hook_calls and services.hooks is not None:
+        answers = await services.hooks.call(fleet, planned.hook_calls)
+        memory = hook_answers.remember(memory, answers, observed)
+    elif memory.store_error == started.memory.store_error:
+        return replace(started, memory=memory)
+    planned = plan(fleet, observed, memory, observed.observed_at)
+    return await _confirmed(
+        fleet, provider, clock, replace(started, memory=memory), observed, planned
     )
 
 

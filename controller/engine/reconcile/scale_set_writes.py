@@ -9,11 +9,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.model import manager, scale_set_tags, tags
+from controller.core.model import manager, tags
 from controller.core.model.existing_set import zones_to_write
 from controller.core.model.snapshots import parse_serials, read_snapshot
 from controller.core.model.steps import DeleteSet, EnsureSet, MarkSet
 from controller.core.protection import deletion_blockers
+from controller.core.records import scale_set_tags
 from controller.core.safety import limits
 from controller.core.scale import deletion_check
 from controller.engine.reconcile.observe import observe_members

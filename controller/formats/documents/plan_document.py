@@ -18,8 +18,10 @@ from controller.core.model.steps import (
     EnsureSet,
     Install,
     MarkSet,
+    Operate,
     Sweep,
     Tag,
+    Traffic,
 )
 from controller.formats.documents.reading import FORMAT_VERSION
 from controller.formats.text import time_text
@@ -29,12 +31,12 @@ from controller.spec.used_groups import own_group, used_groups
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from controller.core.model.disruptions import PoolRollout
+    from controller.core.model.reasons import Blocked
     from controller.core.model.steps import (
         Approval,
-        Blocked,
         MemberDrift,
         Plan,
-        PoolRollout,
         Reservation,
         SpreadReport,
         Step,
@@ -81,8 +83,8 @@ def step_entry(step: Step) -> dict[str, Json]:
             return _delete_entry(step)
         case Tag():
             return _tag_entry(step)
-        case Install():
-            return _install_entry(step)
+        case Install() | Operate() | Traffic():
+            return _change_entry(step)
         case Sweep():
             return _sweep_entry(step)
         case _:
@@ -136,6 +138,17 @@ def fleet_entry(plan: Plan) -> dict[str, Json]:
         # Scripts treat `approval` as pending. An approval that was given has its own key.
         entry["approved" if plan.approval.given else "approval"] = _approval_entry(plan.approval)
     return entry
+
+
+def _change_entry(step: Install | Operate | Traffic) -> dict[str, Json]:
+    if isinstance(step, Install):
+        return _install_entry(step)
+    what: dict[str, Json] = (
+        {"verb": "operate", "action": str(step.action), "request": step.what}
+        if isinstance(step, Operate)
+        else {"verb": "traffic", "stops": step.stops, "backendPools": list(step.backend_pools)}
+    )
+    return {**what, "instance": step.instance, "reason": str(step.reason), "why": step.why}
 
 
 def _rollout_entry(one: PoolRollout) -> dict[str, Json]:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Phase, classify, is_surely_off
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.model.topology import EVERYWHERE, FAULT_DOMAIN, ZONE
 from providers.base import Priority
 

@@ -6,10 +6,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.members import extensions
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
 from controller.core.model.pools import assign_pools
-from controller.core.model.tags import ROLLOUT
-from controller.core.replace import rollout
+from controller.core.model.reasons import Reason
+from controller.core.records.progress import key_of_pool, read_progress
+from controller.core.records.versions import has_digest, version_of
+from controller.core.report import disruption_notes
+from controller.core.rollout.members import is_updated
 from controller.formats.text import time_text
 from controller.formats.views.phrases import lock_word, moment, place_word
 from controller.formats.views.plan_rows import awaits_fleet_deletion
@@ -104,14 +108,12 @@ def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
         return ""
     if facts.owned and not facts.obstacle and awaits_fleet_deletion(plan):
         return "it is deleted with the fleet, after the hold time"
-    if facts.name in plan.replacing:
-        kept = (one.detail for one in plan.waiting if one.instance == facts.name)
-        return "; ".join(["it is being replaced", *kept])
-    if facts.name in plan.to_replace:
-        return "its replacement was requested; only a few VMs are replaced at a time"
-    if due := dict(plan.to_repair).get(facts.name):
-        return f"unless it recovers, it is replaced after {moment(due)}"
-    return _rollout_words(plan, facts) if facts.name in plan.rolling else ""
+    found = next((one for one in plan.disruptions if one.instance == facts.name), None)
+    if found is None:
+        return ""
+    if found.reason is Reason.DRIFTED and found.stage is Stage.PENDING:
+        return _rollout_words(plan, facts)
+    return f"it {disruption_notes.describe(found, None)}"
 
 
 def _rollout_words(plan: Plan, facts: InstanceFacts) -> str:
@@ -159,8 +161,8 @@ def _facts(
 
 def _is_updated(observed_fleet: ObservedFleet, pool: Pool, member: Member) -> bool:
     """Whether a VM is up to date. After ``rollout restart``, only VMs that were created since are."""
-    scale_set, oldest = observed_fleet.observed.scale_set, 0
-    if scale_set and observed_fleet.fleet.update.rolling:
-        entry = rollout.parse_progress(scale_set.tags.get(ROLLOUT)).get(rollout.key_of_pool(pool))
-        oldest = entry.oldest if entry and entry.target == rollout.target_of(pool) else 0
-    return rollout.is_updated(pool, member, oldest)
+    oldest = 0
+    if observed_fleet.fleet.update.rolling:
+        entry = read_progress(observed_fleet.observed).get(key_of_pool(pool.name))
+        oldest = entry.oldest if entry and has_digest(version_of(pool), entry.target) else 0
+    return is_updated(pool, member, oldest)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import Prevented
 from controller.core.model.steps import (
     Create,
     Delete,
@@ -13,9 +14,10 @@ from controller.core.model.steps import (
     EnsureSet,
     Install,
     MarkSet,
-    Prevented,
+    Operate,
     Sweep,
     Tag,
+    Traffic,
 )
 from controller.core.report import rollout_notes
 from controller.core.report.status import compute_status
@@ -167,7 +169,7 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
         (plan.fleet, step.instance)
         for plan in plans
         for step in plan.steps
-        if isinstance(step, Tag | Install)
+        if isinstance(step, Tag | Install | Operate | Traffic)
     }
     victims = sum(len(step.victims) for step in steps if isinstance(step, Delete))
     sets = sum(isinstance(step, DeleteSet) for step in steps)
@@ -209,7 +211,7 @@ def awaits_fleet_deletion(plan: Plan) -> bool:
 
 def has_later_changes(plan: Plan) -> bool:
     """Whether later passes replace VMs or delete the fleet. This is known without a forecast."""
-    is_replacing = plan.rolling or plan.replacing or plan.to_replace or plan.to_repair
+    is_replacing = plan.rolling or any(one.is_outstanding for one in plan.disruptions)
     return bool(is_replacing or plan.leaving or awaits_fleet_deletion(plan))
 
 
@@ -296,7 +298,7 @@ def _rows(step: Step, known: Mapping[str, Instance]) -> list[Row]:
             return [_create_row(step)]
         case Delete():
             return [_victim_row(one, step, known.get(one.instance)) for one in step.victims]
-        case Tag() | Install():
+        case Tag() | Install() | Operate() | Traffic():
             return [_change_row(step, known.get(step.instance))]
         case MarkSet() | DeleteSet():
             symbol = Symbol.DELETE if isinstance(step, DeleteSet) else Symbol.CHANGE
@@ -340,7 +342,12 @@ def _victim_row(victim: Victim, step: Delete, instance: Instance | None) -> Row:
     )
 
 
-def _change_row(step: Tag | Install, instance: Instance | None) -> Row:
+def _change_row(step: Tag | Install | Operate | Traffic, instance: Instance | None) -> Row:
+    why = step.why
+    if isinstance(step, Operate):
+        why = f"{step.what}: {why}"
+    elif isinstance(step, Traffic):
+        why = f"{'stop' if step.stops else 'allow'} new connections: {why}"
     return Row(
         Symbol.CHANGE,
         step.instance,
@@ -348,5 +355,5 @@ def _change_row(step: Tag | Install, instance: Instance | None) -> Row:
         instance.size if instance else "",
         instance.priority if instance else "",
         step.reason,
-        step.why,
+        why,
     )

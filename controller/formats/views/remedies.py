@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.desired.accepted_specs import FreezeReason
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -8,7 +8,7 @@ import pytest
 
 from controller.cli.inspect.pass_results import end_code, error_lines, exit_code
 from controller.cli.terminal.exit_codes import Exit
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.engine.reconcile.converge import EndReason
 from controller.engine.reconcile.outcome import Verb, accepted, refused
 from controller.engine.reconcile.pass_report import PassReport

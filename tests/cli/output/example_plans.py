@@ -6,13 +6,11 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.observed import Member, Observed, Serials
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import (
-    Blocked,
     Create,
     Delete,
     Plan,
-    Prevented,
-    Reason,
     Reservation,
     SpreadReport,
     Step,

@@ -13,15 +13,8 @@ from controller.cli.output.plan_text import plan_text
 from controller.cli.terminal.screen import Screen
 from controller.core.later_steps import with_later_steps
 from controller.core.model.observed import Memory
-from controller.core.model.steps import (
-    Approval,
-    Blocked,
-    DeleteSet,
-    Install,
-    MarkSet,
-    Prevented,
-    Reason,
-)
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Approval, DeleteSet, Install, MarkSet
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView, Unplanned
 from tests.cli.golden_transcripts import check_transcript, longest_line

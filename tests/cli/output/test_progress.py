@@ -16,7 +16,7 @@ import pytest
 from controller.cli.output.progress import FleetProgress, LineProgress
 from controller.cli.output.zone_picture import DomainRow, Letter
 from controller.cli.terminal.screen import Screen
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.report.status import compute_status
 from controller.engine.reconcile.outcome import Verb, accepted, refused
 from controller.engine.reconcile.pass_report import PassReport

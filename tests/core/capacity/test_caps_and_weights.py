@@ -9,7 +9,8 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Blocked, EnsureSet, Plan, Prevented, Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import EnsureSet, Plan
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Placement
 from tests.harness.builders import NOW, REF, a_fleet, a_lock, a_member, a_pool, members_in, observed

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Member, Memory, Observed, UnavailableOffering
-from controller.core.model.steps import Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Plan
 from controller.core.model.unavailable_offerings import (
     HALF_OPEN_TIME,
     decode,

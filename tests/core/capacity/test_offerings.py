@@ -11,7 +11,7 @@ import pytest
 
 from controller.core.capacity.offerings import PoolOfferings, QuotaBudget, half_open_block
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.spec.values import SizeChoice
 from providers.base import Catalog, Priority, SizeFacts

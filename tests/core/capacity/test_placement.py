@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.steps import Blocked, Plan, Prevented
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.spec.values import Placement, SizeChoice, Spot, WhenUnsatisfiable
 from providers.base import Catalog, Priority

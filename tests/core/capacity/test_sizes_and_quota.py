@@ -11,7 +11,8 @@ import pytest
 
 from controller.core.capacity.offerings import QuotaBudget
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.steps import Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.spec.values import Fleet, SizeAllocation, SizeChoice, Spot
 from providers.base import Catalog, Priority

@@ -10,7 +10,8 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.steps import Blocked, Plan, Prevented
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.spec.values import Placement, Spot, WhenUnsatisfiable
 from providers.base import Priority

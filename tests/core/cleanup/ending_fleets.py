@@ -10,7 +10,8 @@ from controller.core import guard
 from controller.core.cleanup.fleet_deletion import MARK_VALIDITY
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed
-from controller.core.model.steps import MarkSet, Plan, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import MarkSet, Plan
 from controller.core.plan import plan
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import Lock, LockLevel

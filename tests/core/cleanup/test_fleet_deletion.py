@@ -11,7 +11,8 @@ import pytest
 from controller.core.cleanup.fleet_deletion import MARK_VALIDITY, MAX_CLOCK_SKEW
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed, Serials
-from controller.core.model.steps import Delete, DeleteSet, MarkSet, Prevented, Reason, Victim
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Delete, DeleteSet, MarkSet, Victim
 from controller.core.plan import plan
 from controller.core.safety import limits
 from controller.spec.values import Fleet, Hold, Process, Suspension

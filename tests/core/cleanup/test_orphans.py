@@ -11,7 +11,7 @@ import pytest
 from controller.core.cleanup import orphan_deletion, orphans
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Serials
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.spec.values import DeletionPolicy, Limits, Override, Process, Suspension
 from providers.base import Health, Lock, LockLevel, OrphanedResource, OrphanKind
 from tests.core.cleanup.orphan_observations import (

@@ -12,7 +12,8 @@ from controller.core.cleanup import orphan_deletion, orphans
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY
 from controller.core.model import tags
 from controller.core.model.observed import Observed
-from controller.core.model.steps import Reason, Sweep
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Sweep
 from providers.base import (
     Lock,
     LockLevel,

@@ -12,7 +12,8 @@ from controller.core import guard
 from controller.core.cleanup import orphan_deletion, orphans
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed
-from controller.core.model.steps import Reason, Sweep
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Sweep
 from providers.base import OrphanedResource, OrphanKind, ScaleSetSnapshot
 from tests.core.cleanup.orphan_observations import (
     DIGITS,

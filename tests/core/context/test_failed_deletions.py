@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.failed_deletions import FIRST_DELAY, LONGEST_DELAY, remember
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
 from providers.base import Failure
 from tests.harness.builders import NOW, a_fleet, members_in, observed

@@ -17,8 +17,8 @@ from controller.core.context.pending_deletions import (
     stuck_names,
 )
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Prevented
 from controller.core.model.serials import LATE_REQUEST
-from controller.core.model.steps import Prevented
 from controller.core.plan import plan
 from controller.core.scale import batches
 from controller.spec.values import Quorum

@@ -9,8 +9,9 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.snapshots import read_member
-from controller.core.model.steps import Blocked, Plan, Prevented, Reason, Tag
+from controller.core.model.steps import Plan, Tag
 from controller.core.plan import plan
 from controller.core.scale import batches
 from controller.spec.values import SizeChoice

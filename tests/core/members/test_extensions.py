@@ -17,7 +17,8 @@ from controller.core.members.extensions import (
 )
 from controller.core.model.observed import Member, Memory
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Delete, Install, Plan, Prevented, Reason, Victim
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Delete, Install, Plan, Victim
 from controller.core.plan import plan
 from controller.core.report import status
 from providers.base import (

@@ -11,7 +11,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import FailedDelete, Member, Memory
-from controller.core.model.steps import Prevented, Reason, Tag
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Tag
 from controller.core.model.tags import HOLD, parse_hold
 from controller.core.plan import plan
 from controller.spec.values import Hold, Limits, Override, Spot

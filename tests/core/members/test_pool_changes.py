@@ -10,7 +10,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Member, Memory
-from controller.core.model.steps import Plan, Prevented, Reason, Tag
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
 from controller.core.plan import plan
 from controller.core.scale.batches import delete_batch

@@ -8,7 +8,7 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Serials
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
 from providers.base import ProvisioningState
 from tests.harness.builders import (

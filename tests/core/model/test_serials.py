@@ -10,6 +10,7 @@ import pytest
 
 from controller.core.model import serials, tags
 from controller.core.model.observed import MAX_OPEN_SERIALS, MAX_SERIAL, Memory, Observed, Serials
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.serials import (
     LATE_REQUEST,
     late_requests_until,
@@ -20,7 +21,7 @@ from controller.core.model.serials import (
     serial_of,
 )
 from controller.core.model.snapshots import parse_serials, read_snapshot, update_members
-from controller.core.model.steps import Blocked, Prevented, Reservation
+from controller.core.model.steps import Reservation
 from controller.core.plan import plan
 from controller.core.protection.deletion_blockers import DeletionBlocker, find_deletion_blockers
 from controller.spec.values import ScaleIn

@@ -9,8 +9,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Memory, Serials
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.snapshots import read_member, read_snapshot
-from controller.core.model.steps import Blocked, Prevented
 from controller.core.model.tags import HOLD, OWNER, owner_mark, parse_hold
 from controller.core.plan import plan
 from controller.core.scale import deletion_check

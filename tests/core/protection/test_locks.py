@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.plan import plan
 from controller.core.protection.deletion_blockers import scale_set_blocker
 from controller.core.protection.locks import creation_lock, describe_scope

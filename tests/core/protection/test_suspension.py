@@ -9,7 +9,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Memory, Observed
-from controller.core.model.steps import Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.core.report.status import ConditionStatus, compute_status
 from controller.spec.values import Fleet, Process, Suspension
@@ -87,14 +88,6 @@ def test_ended_suspension_has_no_effect(process: str, seen: Observed, words: str
     assert made.notes[0] == (
         f"the suspension of {words} by ana ended at 2026-11-21 12:00 UTC; remove it from the spec"
     )
-
-
-@pytest.mark.parametrize("process", ["rebalance"])
-def test_suspension_without_effect_is_noted(process: str) -> None:
-    """Suspending a process that this version does not have changes no plan, and a note says so."""
-    made, bare = planned(fleet_suspending(process), EXCESS), planned(a_fleet(3), EXCESS)
-    assert made.steps == bare.steps
-    assert made.notes[0].endswith("this has no effect in this version")
 
 
 def test_guard_checks_suspensions() -> None:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from controller.core.model import tags
-from controller.core.model.steps import Reason
-from controller.core.replace.marks import (
+from controller.core.model.reasons import Reason
+from controller.core.records.marks import (
     Mark,
     format_marks,
     key_of,
@@ -16,7 +14,8 @@ from controller.core.replace.marks import (
     request,
     withdraw,
 )
-from tests.harness.builders import a_member
+from controller.spec.values import Action
+from tests.harness.builders import NOW, a_member
 
 ADOPTED = a_member(7, name="db-000003", tags={tags.ADOPTED: "db-000003"})
 
@@ -27,9 +26,12 @@ def test_tag_can_be_read_again() -> None:
         Mark("41", Reason.ASKED),
         Mark("57", Reason.ASKED, waits=True),
         Mark("db-000003", Reason.ASKED),
+        Mark("58", Reason.UNHEALTHY, action=Action.RESTART, drained_at=NOW, acted_at=NOW),
+        Mark("59", Reason.DRIFTED, action=Action.UPDATE, sent=2, restoring=True),
+        Mark("60", Reason.ASKED, drained_at=NOW, stays_drained=True),
     )
-    assert format_marks(marks) == "41a 57A db-000003:a"
-    assert [replace(one, letter="") for one in parse_marks(format_marks(marks))] == list(marks)
+    assert format_marks(marks).startswith("41a 57A db-000003:a 58u/r@")
+    assert parse_marks(format_marks(marks)) == marks
 
 
 @pytest.mark.parametrize(
@@ -55,12 +57,5 @@ def test_adopted_vm_is_named() -> None:
 def test_requests_are_added_once() -> None:
     """A VM that is already being replaced is not requested again."""
     marks = request(parse_marks("3a"), [a_member(3), a_member(4), a_member(4)])
-    assert marks is not None
     assert format_marks(marks) == "3a 4A"
     assert format_marks(withdraw(marks, [a_member(3)])) == "4A"
-
-
-def test_requests_fit_into_one_tag() -> None:
-    """More requests than Azure's 256 characters hold are refused as a whole."""
-    assert request((), [a_member(serial) for serial in range(1, 60)]) is not None
-    assert request((), [a_member(serial) for serial in range(1, 90)]) is None

@@ -13,7 +13,7 @@ from controller.core.model import tags
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.replace import repair
+from controller.core.records.memory_updates import after_observation
 from controller.spec.values import Fleet, Limits, Process, Repair, Suspension
 from providers.base import Health
 from tests.harness.builders import NOW, a_fleet, a_member, a_pool, members_in, observed
@@ -40,8 +40,8 @@ def plan_after(
     assert seen.scale_set is not None
     set_tags = {**seen.scale_set.tags, tags.LEAVING: marks}
     seen = replace(seen, scale_set=replace(seen.scale_set, tags=set_tags))
-    memory = repair.remember(Memory(), seen, NOW - timedelta(minutes=minutes))
-    made = plan(fleet, seen, repair.remember(memory, seen, NOW), NOW)
+    memory = after_observation(Memory(), seen, NOW - timedelta(minutes=minutes))
+    made = plan(fleet, seen, after_observation(memory, seen, NOW), NOW)
     assert guard.check(fleet, seen, made, NOW) == ()
     return made
 

@@ -12,8 +12,10 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed
-from controller.core.model.steps import Delete, Plan, Prevented, Reason, Victim
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Delete, Plan, Victim
 from controller.core.plan import plan
+from controller.core.records.memory_updates import after_observation
 from controller.spec.values import (
     Fleet,
     Placement,
@@ -137,9 +139,12 @@ def test_unhealthy_vm_does_not_wait() -> None:
 
 
 def test_broken_vm_does_not_stop_replacements() -> None:
-    """If an unhealthy VM is not repaired, the others are replaced nevertheless."""
+    """If an unhealthy VM is not repaired, the others are replaced nevertheless, after the grace period."""
     failing = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
-    assert plan_with("4a", (failing, *SIX[1:], a_member(7, "2"))).victims == ("web-000004",)
+    seen = with_marks(observed((failing, *SIX[1:], a_member(7, "2"))), "4a")
+    for minutes, victims in ((9, ()), (10, ("web-000004",))):
+        memory = after_observation(Memory(), seen, NOW - timedelta(minutes=minutes))
+        assert plan(a_fleet(6), seen, memory, NOW).victims == victims
 
 
 @pytest.mark.parametrize("process", [Process.CREATE, Process.DELETE])

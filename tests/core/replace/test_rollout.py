@@ -11,21 +11,23 @@ import pytest
 
 from controller.core import guard
 from controller.core.context.planning_context import build_context
-from controller.core.model import scale_set_tags, tags
+from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed
-from controller.core.model.steps import Plan, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.replace.rollout import (
-    Action,
+from controller.core.records import scale_set_tags, values
+from controller.core.records.progress import (
+    Pause,
     Progress,
     State,
-    after_action,
     format_progress,
-    is_outdated,
     key_of_pool,
     parse_progress,
-    target_of,
 )
+from controller.core.records.versions import digest_of, version_of
+from controller.core.rollout.control import Command, after_command
+from controller.core.rollout.members import is_outdated
 from controller.core.scale import batches
 from controller.spec.values import (
     Fleet,
@@ -81,7 +83,12 @@ def updated(serial: int, zone: str, **over: Any) -> Member:
 def progress(state: State = State.ROLLING, pool: Pool | None = None, **over: Any) -> dict[str, str]:
     """The tag of a scale set whose pool is in this state."""
     pool = pool or edited_pool()
-    return {tags.ROLLOUT: Progress(key_of_pool(pool), target_of(pool), state, **over).text}
+    over = {"first": 7, "is_new": True, **over}
+    return {
+        tags.ROLLOUT: Progress(
+            key_of_pool(pool.name), digest_of(version_of(pool)), state, **over
+        ).text
+    }
 
 
 def with_tags(seen: Observed, more: dict[str, str]) -> Observed:
@@ -156,11 +163,10 @@ def test_first_step_is_observed() -> None:
     members = (*SIX[1:], updated(7, "1"))
     serving = plan_with(progress(), members)
     assert (serving.leaving, serving.steps) == (None, ())
-    since = int(NOW.timestamp()) // 60
-    assert f"@{since:x}" in (serving.rollout or "")
-    baking = plan_with(progress(serving_since=since - 4), members)
+    assert serving.rollouts[0].until == NOW + timedelta(minutes=5)
+    baking = plan_with(progress(serving_since=NOW - timedelta(minutes=4)), members)
     assert (baking.leaving, baking.rollout) == (None, None)
-    done = plan_with(progress(serving_since=since - 5), members)
+    done = plan_with(progress(serving_since=NOW - timedelta(minutes=5)), members)
     assert (done.leaving or "").endswith("d")
 
 
@@ -185,18 +191,22 @@ def test_undone_edit_keeps_old_vms() -> None:
 def test_rollout_ends_despite_locks() -> None:
     """L8: a locked VM does not keep a rollout from ending; without the lock it is replaced."""
     members = (SIX[0], *(updated(7 + index, str(index % 3 + 1)) for index in range(5)))
-    locked = plan_with(progress(step=1), members, locks=[a_lock("web-000001")])
+    locked = plan_with(
+        progress(step=1, serving_since=NOW - timedelta(minutes=5)),
+        members,
+        locks=[a_lock("web-000001")],
+    )
     assert State.DONE in (locked.rollout or "")
     assert plan_with(progress(State.DONE, step=1), members).leaving == "1d"
 
 
 def test_held_vms_are_replaced_in_steps() -> None:
-    """A rollout that ended because no VM could be deleted begins with its first step when they can be."""
+    """L8: while no VM can be deleted, the template is not proven, and the rollout begins with its first step afterwards."""
     pause = Suspension(Process.DELETE, "ana", "audit", NOW + timedelta(hours=1))
     members, fleet = members_in({"1": 10, "2": 10, "3": 10}), rolling(edited_pool(30))
     held = plan_with(progress(), members, replace(fleet, suspensions=(pause,)))
-    assert State.DONE in (held.rollout or "")
-    assert plan_with({tags.ROLLOUT: held.rollout or ""}, members, fleet).leaving == "1d"
+    assert (held.rollout, held.leaving) == (None, None)
+    assert plan_with(progress(), members, fleet).leaving == "1d"
 
 
 def test_adopted_vm_proves_no_template() -> None:
@@ -222,17 +232,17 @@ def test_rollout_does_not_replace_an_approval() -> None:
 def test_pause_does_not_start_a_rollout() -> None:
     """After a pause, VMs that differed before ``update`` was added are still only reported."""
     fleet, value = rolling(), ""
-    for action in (Action.PAUSE, Action.PAUSE, Action.RESUME):
+    for action in (Command.PAUSE, Command.PAUSE, Command.RESUME):
         seen = with_tags(observed(SIX), {tags.ROLLOUT: value})
-        value = after_action(build_context(fleet, seen, Memory(), NOW), action)
+        value = after_command(build_context(fleet, seen, Memory(), NOW), action)
     assert State.IDLE in value
     assert plan_with({tags.ROLLOUT: value}).rolling == ()
 
 
 def test_edit_during_a_pause() -> None:
     """An edit that was made during a pause is rolled out after it."""
-    idle = progress(State.PAUSED_IDLE, pool=a_pool(6))
-    assert State.PAUSED in (plan_with(idle).rollout or "")
+    idle = progress(State.IDLE, pause=Pause.ASKED, pool=a_pool(6))
+    assert plan_with(idle).rollouts[0].state == "Paused"
 
 
 def test_renamed_pool_continues() -> None:
@@ -262,15 +272,18 @@ def test_new_vm_stays_beside_a_locked_one() -> None:
     successor = updated(7, "1", tags={tags.REPLACES: "web-000001"})
     marked = progress(step=1) | {tags.LEAVING: "1d"}
     made = plan_with(marked, (*SIX, successor), locks=[a_lock("web-000001")])
-    assert len(made.victims) == 1
-    assert made.victims[0] not in {"web-000001", "web-000007"}
+    assert (made.steps, made.leaving) == ((), "2d")
+    marked = progress(step=1) | {tags.LEAVING: "2d"}
+    assert plan_with(marked, (*SIX, successor), locks=[a_lock("web-000001")]).victims == (
+        "web-000002",
+    )
 
 
 def test_paused_rollout_marks_none() -> None:
     """L18: after a pause, no other VM is replaced, also after another edit."""
-    assert plan_with(progress(State.PAUSED)).leaving is None
-    paused = progress(State.PAUSED, pool=a_pool(6))
-    assert State.PAUSED in (plan_with(paused).rollout or "")
+    assert plan_with(progress(pause=Pause.ASKED)).leaving is None
+    paused = progress(pause=Pause.ASKED, pool=a_pool(6))
+    assert plan_with(paused).rollouts[0].state == "Paused"
 
 
 def test_drift_can_be_suspended() -> None:
@@ -327,12 +340,30 @@ def test_restart_counts_by_number() -> None:
 
 
 def test_tag_can_be_read_again() -> None:
-    """Progress is read as it was written, and the entries of ten pools fit into one tag."""
+    """L49: progress is read as it was written, and the entries of ten pools fit on a scale set."""
     entries = [
-        Progress(f"{index:04x}", "9fa0c1", State.ROLLING, 1, 29_000_000) for index in range(10)
+        Progress(
+            f"{index:04x}",
+            "9fa0c1",
+            State.ROLLING,
+            1,
+            Pause.FAILED,
+            "71b0d2",
+            NOW,
+            999_999,
+            0,
+            2,
+            (41, 42),
+            "24.04.202510010",
+            "24.04.202509170",
+            is_new=True,
+        )
+        for index in range(10)
     ]
     text = format_progress(entries)
-    assert len(text) <= tags.VALUE_LIMIT
+    stored = values.with_value({}, tags.ROLLOUT, text)
+    assert max(map(len, stored.values())) <= tags.VALUE_LIMIT
+    assert values.joined(stored, tags.ROLLOUT) == text
     assert list(parse_progress(text).values()) == entries
     assert parse_progress("x 3f2a:9fa0c1Z0") == {}
 
@@ -340,7 +371,7 @@ def test_tag_can_be_read_again() -> None:
 @pytest.mark.parametrize("minutes", [-600, 600])
 def test_clock_that_was_set(minutes: int) -> None:
     """A time in the future only makes the step longer, and never ends it early."""
-    since = int(NOW.timestamp()) // 60 + minutes
+    since = NOW + timedelta(minutes=minutes)
     made = plan_with(progress(serving_since=since), (*SIX[1:], updated(7, "1")))
     assert bool(made.leaving) == (minutes < 0)
 

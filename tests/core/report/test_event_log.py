@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from controller.core.model.phase import Phase
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.report import event_log
 from controller.core.report.event_log import BURST, CAPACITY, EventLog, record
 from controller.core.report.events import Event, EventReason

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Memory, Serials, UnavailableOffering
-from controller.core.model.steps import Plan, Reason, Reservation, SpreadReport
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Plan, Reservation, SpreadReport
 from controller.core.plan import plan
 from controller.spec.values import Hold, Limits, Override, Placement, ScaleIn, SizeChoice, Spot
 from providers.base import Extension, Health, PowerState, Priority, ProvisioningState

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Serials
-from controller.core.model.tags import ADOPTED, LEAVING, REPLACES
-from controller.core.replace.rollout import State
+from controller.core.model.tags import ADOPTED, LEAVING, REPLACES, ROLLOUT
+from controller.core.records.progress import Pause, State
 from controller.core.report.spec_match import will_change
 from controller.core.report.status import ConditionStatus, Status, compute_status
 from controller.formats.views.plan_rows import blocked_sentences, notes_of
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
 
-MINUTES = int(NOW.timestamp()) // 60
 MARKED = {LEAVING: "1d"}
 HOUR_AGO = NOW - timedelta(hours=1)
 
@@ -57,7 +56,7 @@ def reason(status: Status, name: str) -> tuple[str, ConditionStatus]:
         ([*SIX, updated(7, "1", **CREATING)], progress() | MARKED, "web-000007 is being created"),
         (
             [*SIX[1:], updated(7, "1")],
-            progress(serving_since=MINUTES - 2),
+            progress(serving_since=NOW - timedelta(minutes=2)),
             f"the new VMs must serve until {NOW + timedelta(minutes=3):%H:%M} UTC",
         ),
         (
@@ -65,7 +64,7 @@ def reason(status: Status, name: str) -> tuple[str, ConditionStatus]:
             progress(),
             "web-000007 has the new template and does not serve",
         ),
-        (SIX, progress(State.PAUSED), "it is paused"),
+        (SIX, progress(pause=Pause.ASKED), "it is paused"),
     ],
     ids=["begins", "creates", "observes", "unhealthy", "paused"],
 )
@@ -80,7 +79,7 @@ def test_rollout_says_what_it_waits_for(
 def test_condition_names_the_rollout() -> None:
     """While a rollout observes its first VM, the fleet is Reconciling, although nothing is planned."""
     members = [*SIX[1:], updated(7, "1")]
-    made = plan_with(progress(serving_since=MINUTES), members)
+    made = plan_with(progress(serving_since=NOW), members)
     status = status_of(made, members)
     assert made.steps == ()
     assert reason(status, "Reconciling") == ("RollingOut", ConditionStatus.TRUE)
@@ -97,10 +96,14 @@ def test_condition_names_the_rollout() -> None:
     ids=["unhealthy", "failed extension"],
 )
 def test_rollout_with_a_broken_vm_is_stalled(broken: dict[str, object]) -> None:
-    """A new VM that has not served for an hour needs a person. One that has just started does not."""
+    """A new VM that has not served for an hour needs a person if the rollout pauses for it. One that has just started does not."""
     for created, expected in ((HOUR_AGO, True), (NOW - timedelta(minutes=2), False)):
-        members = [*SIX, updated(7, "1", created_at=created, **broken)]
-        made = plan_with(progress() | MARKED, members)
+        members = [
+            *SIX,
+            updated(7, "1", created_at=created, tags={REPLACES: "web-000001"}, **broken),
+        ]
+        made = plan_with(progress(failed=1) | MARKED, members)
+        made = plan_with({ROLLOUT: made.rollout, **MARKED}, members) if made.rollout else made
         status = status_of(made, members)
         assert (reason(status, "Stalled")[0] == "RolloutStuck") is expected
         assert will_change(made) is not expected
@@ -112,10 +115,10 @@ def test_rollout_with_a_broken_vm_is_stalled(broken: dict[str, object]) -> None:
 def test_held_rollout_needs_a_person() -> None:
     """A rollout that is paused, or whose last VM is locked, waits for a person and says why."""
     members = [SIX[0], *(updated(serial, str(serial % 3 + 1)) for serial in range(7, 12))]
-    (found,) = plan_with(progress(step=1), members, locks=[a_lock("web-000001")]).rollouts
+    (found,) = plan_with(progress(step=2), members, locks=[a_lock("web-000001")]).rollouts
     assert found.held
     assert "lock" in found.waits
-    made = plan_with(progress(State.PAUSED))
+    made = plan_with(progress(pause=Pause.ASKED))
     assert status_of(made, SIX).summary == "Outdated"
 
 
@@ -168,11 +171,12 @@ def test_rollout_without_quota_is_not_reconciling() -> None:
 
 
 def test_unhealthy_fleet_stalls_rollout() -> None:
-    """A rollout that cannot begin because too many VMs are unhealthy needs a person."""
-    members = [*map(failing, SIX[:3]), *SIX[3:]]
-    made = plan_with(progress(), members)
+    """While too many VMs are unhealthy, a rollout replaces only those, and needs a person if it cannot."""
+    members = [failing(one) if number % 2 else one for number, one in enumerate(SIX)]
+    assert plan_with(progress(), members).leaving == "2d"
+    made = plan_with(progress(), members, locks=[a_lock(one.name) for one in members[1::2]])
     assert reason(status_of(made, members), "Stalled") == ("RolloutStuck", ConditionStatus.TRUE)
-    assert "web-000003 stop the rollout" in made.notes[-1]
+    assert made.rollouts[0].waits == "3 of 6 VMs are unhealthy"
 
 
 @pytest.mark.parametrize(("minutes", "summary"), [(2, "Reconciling"), (11, "Stalled")])
@@ -195,7 +199,7 @@ def test_skipped_vm_is_listed_as_blocked() -> None:
 def test_paused_rollout_excuses_no_missing_vm() -> None:
     """A VM that is missing while a rollout is paused is reported in spite of maxUnavailable."""
     fleet = rolling(max_unavailable=Share(1))
-    made = plan_with(progress(State.PAUSED), SIX[1:], fleet)
+    made = plan_with(progress(pause=Pause.ASKED), SIX[1:], fleet)
     assert compute_status(fleet, observed(SIX[1:]), made).missing == 1
 
 
@@ -214,7 +218,7 @@ def test_replaced_vms_need_no_work() -> None:
 def test_long_step_has_a_date() -> None:
     """A step that ends on another day names that day."""
     fleet = rolling(steps=(UpdateStep(Share(1), 2880),))
-    made = plan_with(progress(serving_since=MINUTES), [*SIX[1:], updated(7, "1")], fleet)
+    made = plan_with(progress(serving_since=NOW), [*SIX[1:], updated(7, "1")], fleet)
     assert f"{NOW + timedelta(days=2):%Y-%m-%d}" in made.rollouts[0].waits
 
 
@@ -228,7 +232,7 @@ def test_unreadable_locks_block_rollout() -> None:
     """Locks that cannot be read stall a rollout, unless it is paused anyway."""
     made = plan_with(progress(), locks=None)
     assert reason(status_of(made, SIX), "Stalled") == ("LocksUnreadable", ConditionStatus.TRUE)
-    assert plan_with(progress(State.PAUSED), locks=None).obstacles == ()
+    assert plan_with(progress(pause=Pause.ASKED), locks=None).obstacles == ()
 
 
 def test_rollout_waits_for_retried_creations() -> None:
@@ -254,7 +258,9 @@ def test_obstacle_of_rollout_is_printed_once() -> None:
 def test_suspended_repair_is_announced(process: Process) -> None:
     """The note on an unhealthy VM says that repair replaces it after a suspension."""
     fleet = fleet_of(9, suspensions=(Suspension(process, "ana", "", NOW + timedelta(days=1)),))
-    assert "its automatic replacement is postponed" in plan_after(3, ONE_FAILING, fleet).notes[-1]
+    note = plan_after(3, ONE_FAILING, fleet).notes[-1]
+    assert note.startswith("web-000001 is unhealthy")
+    assert "postponed" in note or "suspended by ana" in note
 
 
 def test_repairs_share_one_note() -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Reason
 from controller.core.model.steps import (
     Create,
     Delete,
@@ -15,7 +16,6 @@ from controller.core.model.steps import (
     EnsureSet,
     Install,
     MarkSet,
-    Reason,
     Sweep,
     Tag,
     Victim,

@@ -9,8 +9,8 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Member, Memory, Observed, Serials
+from controller.core.model.reasons import Prevented
 from controller.core.model.snapshots import update_members
-from controller.core.model.steps import Prevented
 from controller.core.plan import plan
 from providers.base import Extension, Health, PowerState, ProvisioningState, ScaleSetSnapshot
 from tests.harness.builders import (

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Member, Memory
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Limits, Override
 from providers.base import Health, PowerState, Priority, ProvisioningState

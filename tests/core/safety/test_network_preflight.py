@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.core.model.steps import EnsureSet, Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import EnsureSet, Plan
 from controller.core.plan import plan
 from controller.core.safety import network_preflight
 from controller.spec.values import Fleet, Pool

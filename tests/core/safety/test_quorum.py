@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Plan, Prevented
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.core.safety.quorum import majority
 from controller.core.scale import batches

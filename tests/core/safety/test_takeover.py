@@ -11,7 +11,7 @@ import pytest
 from controller.core.model import manager, tags
 from controller.core.model.manager import VALID_FOR, ManagerRecord
 from controller.core.model.observed import Memory, Observed
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
 from controller.core.safety import approvals, takeover
 from controller.spec.values import Controller, Fleet

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Create, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Create
 from controller.core.plan import plan
 from controller.engine.reconcile.converge import EndReason
 from controller.engine.reconcile.execute import execute

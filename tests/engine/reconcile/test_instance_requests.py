@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
-from controller.core.model.steps import Create, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Create
 from controller.engine.reconcile.instance_requests import (
     fill_in,
     instance_request,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.engine.reconcile.outcome import Verb
 from providers.simulated.model.scenario import ForeignEdit
 from tests.engine.reconcile.reconcile_setup import converged_provider, names, one_pass, web

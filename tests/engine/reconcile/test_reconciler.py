@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.core.model.steps import Approval, Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.steps import Approval
 from controller.core.report.spec_match import Mismatch
 from controller.engine.reconcile.outcome import Verb, accepted, not_sent, refused
 from controller.engine.reconcile.pass_report import Incident, PassReport, Verdict

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from controller.core.desired.accepted_specs import FreezeReason
 from controller.core.model import tags
 from controller.core.model.manager import ManagerRecord, format_record
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.sources.base import SourceErrorCode
 from providers.base import (
     BalancerFacts,

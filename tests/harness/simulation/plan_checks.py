@@ -12,8 +12,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.phase import NOT_SERVING, Phase, classify
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.steps import Delete, DeleteSet, Reason, Tag
+from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.scale.victim_reasons import UNANSWERED
 from providers.base import LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.spec_traits import Traits

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from controller.core.desired.accepted_specs import FreezeReason
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario
 from tests.harness.simulation.guard_scenarios_in_pass import DURING_PASS

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from controller.core.model.steps import Prevented
+from controller.core.model.reasons import Prevented
 from controller.engine.reconcile.pass_report import PassReport
 from providers.base import ScaleSetRef
 from providers.errors import Forbidden

@@ -9,7 +9,8 @@ from random import Random
 
 from controller.core.members.extensions import template_extensions
 from controller.core.model import tags
-from controller.core.model.steps import Create, Reason
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Create
 from controller.engine.reconcile.instance_requests import instance_request
 from controller.spec.values import Fleet
 from providers.base import InstallExtension, Priority, ScaleSetRef, ScaleSetRequest

@@ -62,12 +62,12 @@ def command(  # noqa: PLR0913 -- one for each option
 ) -> int:
     """Show the rollout, or record the request."""
     from controller.cli.change.change_rollout import RolloutRequest, change_rollout
-    from controller.core.replace.rollout import Action
+    from controller.core.rollout.control import Command
 
     return change_rollout(
         RolloutRequest(
             fleet=fleet,
-            action=None if action == "status" else Action(action),
+            action=None if action == "status" else Command(action),
             paths=paths,
             allowed_groups=allowed_groups,
             source=source,

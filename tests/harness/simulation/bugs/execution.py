@@ -12,8 +12,9 @@ from controller.core import schedule
 from controller.core.cleanup import orphan_deletion, orphans
 from controller.core.context import pending_deletions
 from controller.core.members import unlisted
-from controller.core.model import scale_set_tags, serials, tags
+from controller.core.model import serials, tags
 from controller.core.model.observed import Observed
+from controller.core.records import scale_set_tags
 from controller.core.scale import deletion_check
 from controller.engine.audit import recorded_provider, trail, trail_files
 from controller.engine.audit.hash_chain import CHAIN_START, next_record

@@ -9,9 +9,10 @@ from typing import Any
 from controller.core import guard, plan
 from controller.core.capacity import spread
 from controller.core.members import failed_instances, naming, unlisted
-from controller.core.model import scale_set_tags, serials, snapshots
+from controller.core.model import serials, snapshots
 from controller.core.model.observed import Serials
 from controller.core.protection import deletion_blockers, locks
+from controller.core.records import scale_set_tags
 from controller.core.safety import approvals, availability, limits
 from controller.core.scale import creation_room, deletion_check, scaling, victim_order
 from controller.core.scale.creation_room import CreationBatch

@@ -11,7 +11,8 @@ from controller.core.desired import claims
 from controller.core.desired.accepted_specs import Freeze, FreezeReason
 from controller.core.members import failed_instances
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Delete, Reason, Victim
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
 from controller.core.report import conditions, status
 from controller.core.report.status import Condition, ConditionStatus
 from controller.core.scale import deletion_check

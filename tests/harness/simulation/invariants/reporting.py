@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.desired.accepted_specs import FreezeReason
 from controller.core.model.phase import Phase, classify
-from controller.core.model.steps import Prevented, Sweep
+from controller.core.model.reasons import Prevented
+from controller.core.model.steps import Sweep
 from controller.core.report.status import ConditionStatus
 from providers.base import PowerState
 

@@ -6,7 +6,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import manager, serials, tags, unavailable_offerings
+from controller.core.model.observed import Serials
 from controller.core.model.snapshots import parse_serials
+from controller.core.records import values
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -48,7 +50,7 @@ def with_reservation(
         written[tags.REQUESTED] = serials.format_requested(requested)
     if reservation.retried:
         written[tags.RETRIED_AT] = moment
-    return _without_empty(written)
+    return _finished(written, plan)
 
 
 def after_pass(
@@ -68,13 +70,18 @@ def after_pass(
     """
     found = _found(observed)
     current = parse_serials(found.get(tags.SERIALS))
-    if current is None or not observed.exists:
+    has_records = plan.leaving is not None or plan.rollout is not None or plan.records
+    if not observed.exists or (current is None and not has_records):
         return None
     written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
+    if current is None:
+        # The tags were removed. Without the numbers, each pass would take the records for lost as well.
+        current = Serials(plan.reservation.next, plan.reservation.next)
+        written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
     seen = replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
-    written = _without_empty(written)
+    written = _finished(written, plan)
     return written if written != dict(found) else None
 
 
@@ -128,13 +135,27 @@ def _from_plan(plan: Plan) -> dict[str, str]:
         tags.APPROVED: plan.approved,
         tags.SCALED_IN: plan.scaled_in,
     }
-    # Unlike the others, these are removed when they are empty.
-    replacements = {tags.LEAVING: plan.leaving, tags.ROLLOUT: plan.rollout}
-    changed = {name: value for name, value in replacements.items() if value is not None}
-    return {name: value for name, value in found.items() if value} | changed
+    return {name: value for name, value in found.items() if value}
 
 
-def _without_empty(written: Mapping[str, str]) -> dict[str, str]:
-    """Remove the tags of unavailable sizes and of replacements if they are empty. Empty tags of the spec stay."""
-    removed = {tags.UNAVAILABLE_SIZES, tags.LEAVING, tags.ROLLOUT}
-    return {name: value for name, value in written.items() if value or name not in removed}
+def with_records(found: Mapping[str, str], plan: Plan) -> dict[str, str]:
+    """Return the tags with the marks, the progress of rollouts and the other records of a plan. Empty ones are removed."""
+    written = dict(found)
+    for name, value in ((tags.LEAVING, plan.leaving), (tags.ROLLOUT, plan.rollout), *plan.records):
+        if value is not None:
+            written = values.with_value(written, name, value)
+    return written
+
+
+def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
+    """Add the records, and remove the tag of unavailable sizes if it is empty. Empty tags of the spec stay.
+
+    If there are more tags than Azure allows, those are left out that only save requests.
+    """
+    found = with_records(written, plan)
+    if not found.get(tags.UNAVAILABLE_SIZES):
+        found.pop(tags.UNAVAILABLE_SIZES, None)
+    for name in (tags.UNAVAILABLE_SIZES, tags.REQUESTED):
+        if len(found) > tags.TAG_LIMIT:
+            found.pop(name, None)
+    return found

@@ -1,0 +1,1 @@
+"""The reasons to replace, restart or change a VM, each with the VMs that it applies to."""

@@ -1,0 +1,195 @@
+"""All reasons to disrupt a VM, and the rules that apply to all of them: locks, holds, suspensions, windows and outages."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.candidates import maintenance, outdated, rebalance, repair, requests
+from controller.core.candidates.candidate import Candidate, Effect, present_marks
+from controller.core.context.planning_context import once_per_context
+from controller.core.model.phase import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.protection import suspension, windows
+from controller.core.rollout import advance, outage
+from controller.core.rollout.failures import progress_deadline
+from controller.core.safety import disruption_blockers, limits
+from controller.spec.values import Action, Process
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """A reason to disrupt VMs: the function that finds them, and the process that a spec suspends to stop it."""
+
+    reason: Reason
+    find: Callable[[PlanningContext], Iterable[Candidate]]
+    process: Process | None
+
+
+CAUSES = (
+    Cause(Reason.ASKED, requests.find_requests, None),
+    Cause(Reason.UNHEALTHY, repair.find_unhealthy, Process.REPAIR),
+    Cause(Reason.STOPPED, repair.find_stopped, Process.REPAIR),
+    Cause(Reason.FAILED, outdated.find_failed, Process.DRIFT),
+    Cause(Reason.MAINTENANCE, maintenance.find_maintenance, Process.MAINTENANCE),
+    Cause(Reason.OPERATION, maintenance.find_operations, Process.MAINTENANCE),
+    Cause(Reason.DRIFTED, outdated.find_outdated, Process.DRIFT),
+    Cause(Reason.EXPIRED, outdated.find_expired, Process.DRIFT),
+    Cause(Reason.MISPLACED, rebalance.find_misplaced, Process.REBALANCE),
+    Cause(Reason.SPOT_RETURN, rebalance.find_spot_returns, Process.REBALANCE),
+)
+"""The most urgent first. Each reason also needs a letter in ``records.marks``."""
+
+URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
+_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
+_ON_ALL_VMS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
+
+
+@once_per_context
+def find_candidates(context: PlanningContext) -> Mapping[str, Candidate]:
+    """Return what should be done with each VM, by name. If several reasons apply to a VM, one of them is chosen."""
+    if advance.is_stopped(context):
+        return {}
+    found: dict[str, Candidate] = {}
+    scaled_in = {name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN}
+    for cause in CAUSES:
+        for one in cause.find(context):
+            name = one.member.name
+            if name in scaled_in or not one.member.owned:
+                continue
+            ruled = _with_rules(context, cause, one)
+            if name not in found or _rank(context, ruled) < _rank(context, found[name]):
+                found[name] = ruled
+    return found
+
+
+def _rank(context: PlanningContext, one: Candidate) -> int:
+    """Rank the reasons of one VM. A VM with a broken template is replaced rather than restarted."""
+    mark = present_marks(context).get(one.member.name)
+    has_begun = one.has_begun(mark)
+    is_possible = one.effect is Effect.NONE or (has_begun and one.effect < Effect.FORBIDS)
+    is_broken = one.reason is Reason.FAILED or (
+        one.reason is Reason.DRIFTED and context.health[one.member.name] is Answer.NO
+    )
+    is_restarting = (
+        has_begun and mark is not None and mark.is_in_progress(one.member.instance, context.now)
+    )
+    is_queued = one.reason is Reason.OPERATION and (
+        one.member.name in maintenance.queue_operations(context).marks
+        or (mark and mark.reason is one.reason)
+    )
+    criteria = (
+        one.reason is Reason.ASKED,
+        is_possible and is_restarting and one.reason not in _REPAIRS and one.effect is Effect.NONE,
+        is_possible and is_broken,
+        is_possible and one.reason in _REPAIRS,
+        is_possible and has_begun,
+        is_queued,
+        is_possible,
+        mark is not None and mark.reason is one.reason,
+        one.reason in {Reason.UNHEALTHY, Reason.DRIFTED},
+    )
+    return next((rank for rank, applies in enumerate(criteria) if applies), len(criteria))
+
+
+def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candidate:
+    if one.effect is Effect.RESTS:
+        return one
+    mark = present_marks(context).get(one.member.name)
+    if one.has_begun(mark) and mark and mark.acted_at and one.action is not Action.UPDATE:
+        return one
+    one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
+    if cause.process:
+        # A rollout completes what it has begun, so that no additional VM is left running.
+        effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS
+        one = one.hindered(suspension.block(context.fleet, cause.process, context.now), effect)
+    if one.reason is not Reason.ASKED and one.reason not in _REPAIRS:
+        one = one.hindered(_outage(context, one), Effect.HALTS)
+    return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
+    member, is_asked = one.member, one.reason is Reason.ASKED
+    # Unreadable locks stop all work without undoing any.
+    if context.observed.locks is not None:
+        protected = disruption_blockers.protection(context, member, one.action, is_asked=is_asked)
+        if protected:
+            return protected
+    is_left_alone = not is_asked and one.reason is not Reason.STOPPED
+    if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
+        return off
+    if one.action is Action.REPLACE or one.reason in _ON_ALL_VMS:
+        suspended = (
+            suspension.block(context.fleet, process, context.now)
+            for process in (Process.CREATE, Process.DELETE)
+        )
+        if found := next(filter(None, suspended), None):
+            return found
+    return _refused(context, one)
+
+
+def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """After a refusal, no other VM is taken out of service for the same request."""
+    if one.reason not in _ON_ALL_VMS and one.action is not Action.UPDATE:
+        return None
+    for failure in context.memory.failed_requests:
+        applies = failure.is_forbidden if one.action is Action.UPDATE else failure.is_refusal
+        if applies and failure.action is one.action and failure.until > context.now:
+            words = f"Azure refused {one.action} of {failure.subject}: {failure.detail}"
+            return Blocked(Prevented.REFUSED, words, until=failure.until)
+    return None
+
+
+def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """During an outage no serving VM is disrupted, and none in a failing zone. Unhealthy VMs may get a repaired template."""
+    is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
+    serves = context.health[one.member.name] is Answer.YES and not is_overridden
+    suspect = outage.suspect_domain(context)
+    if suspect and (serves or context.topology.domain_of(one.member) == suspect):
+        return Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
+    if serves and _is_meltdown(context):
+        return Blocked(Prevented.MELTDOWN, limits.unhealthy_words(context))
+    return None
+
+
+@once_per_context
+def _is_meltdown(context: PlanningContext) -> bool:
+    return limits.is_meltdown(context.fleet, context.by_phase)
+
+
+def _in_window(context: PlanningContext, one: Candidate) -> Candidate:
+    closed, too_short = _windows(context)
+    needs_person = too_short is not None and too_short.until is None
+    one = one.hindered(closed, Effect.HALTS, needs_person=needs_person)
+    return one.hindered(too_short, Effect.DELAYS, needs_person=needs_person)
+
+
+@once_per_context
+def _windows(context: PlanningContext) -> tuple[Blocked | None, Blocked | None]:
+    """Return that the windows are closed, and that they are too short for work that begins now; None if they are not."""
+    fleet, now = context.fleet, context.now
+    if fleet.update.windows is None:
+        return None, None
+    needed = progress_deadline(fleet) + timedelta(
+        minutes=fleet.drain.timeout_minutes if fleet.drain else 0
+    )
+    slot = windows.next_slot(fleet.update.windows, now, needed)
+    if slot == now:
+        return None, None
+    minutes = int(needed.total_seconds()) // 60
+    words = f"no window of update.windows is open for the {minutes} minutes that a VM may take"
+    is_open = windows.next_slot(fleet.update.windows, now, timedelta()) == now
+    if slot is not None:
+        words = (
+            f"the window closes in less than {minutes} minutes"
+            if is_open
+            else "the window is closed"
+        )
+    found = Blocked(Prevented.WINDOW, words, until=slot)
+    return None if is_open else found, found

@@ -1,0 +1,117 @@
+"""How far rollouts are, and what happens to each VM that is replaced, drained or restarted. All outputs use these values."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+from controller.core.model.reasons import Reason
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.core.model.reasons import Blocked
+    from controller.spec.values import Action
+
+_OPTIONAL = frozenset({Reason.MAINTENANCE, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
+
+
+class Stage(StrEnum):
+    """How far the work on a VM is."""
+
+    PENDING = "Pending"
+    """Nothing was done yet."""
+    MARKED = "Marked"
+    """It is next. If it needs a substitute, that is created."""
+    DRAINING = "Draining"
+    IN_PROGRESS = "InProgress"
+    """It is deleted, restarted or changed."""
+    RESTORING = "Restoring"
+    """It is put back into service after a drain."""
+    RESTING = "Resting"
+    """Nothing more is done for now: a person has stopped or drained it, or the action has not helped."""
+
+
+@dataclass(frozen=True, slots=True)
+class Disruption:
+    """What is done with one VM, and why.
+
+    ``waits`` is what the next stage waits for. ``successor`` is the VM that was created in its place. ``needs_person``: it does
+    not continue otherwise.
+    """
+
+    instance: str
+    pool: str
+    reason: Reason
+    action: Action
+    why: str
+    stage: Stage = Stage.PENDING
+    waits: Blocked | None = None
+    successor: str = ""
+    needs_person: bool = False
+
+    @property
+    def is_outstanding(self) -> bool:
+        """Whether the fleet does not match its spec before this is done. Expiry and the like can wait for their time."""
+        if self.stage is Stage.PENDING:
+            return self.reason not in _OPTIONAL
+        return self.stage is not Stage.RESTING
+
+    @property
+    def is_in_flight(self) -> bool:
+        """Whether the VM waits for a drain or for Azure, and no person has to act."""
+        is_waiting = self.waits is not None and not self.needs_person
+        return is_waiting and self.stage in {Stage.DRAINING, Stage.IN_PROGRESS, Stage.RESTORING}
+
+
+@dataclass(frozen=True, slots=True)
+class PoolRollout:
+    """How far the rollout of one pool is.
+
+    Attributes:
+        pool: Name of the pool.
+        state: Idle, Rolling, Paused, RolledBack or Done.
+        step: The present step, from 1.
+        steps: The number of steps, including the last one for all remaining VMs.
+        updated: VMs that are up to date. After a rollback, these have the earlier template. Adopted VMs are not counted.
+        outdated: VMs to replace or update.
+        desired: Number of VMs in the spec.
+        waits: Why no other VM is replaced right now; empty if one is.
+        until: When it continues, if its new VMs keep serving.
+        idle: Its outdated VMs are only reported.
+        held: It is paused or suspended, or its last VMs are protected.
+        stuck: It does not continue before a person finds out why.
+        proving: All VMs are up to date, but have not passed the last step.
+        failed: New VMs that have failed.
+        cause: Why it was paused or rolled back without a command, as one word; empty if it was not.
+        source: Identifies the template and sizes that the pool had before.
+        target: Identifies those of the spec.
+        changes: What the edit changes, such as ``image.version 1.2 -> 1.3``; empty if the earlier template is unknown.
+        image_version: The version that new VMs get in place of ``latest``.
+    """
+
+    pool: str
+    state: str
+    step: int
+    steps: int
+    updated: int
+    outdated: int
+    desired: int
+    waits: str = ""
+    until: datetime | None = None
+    idle: bool = False
+    held: bool = False
+    stuck: bool = False
+    proving: bool = False
+    failed: int = 0
+    cause: str = ""
+    source: str = ""
+    target: str = ""
+    changes: tuple[str, ...] = ()
+    image_version: str = ""
+
+    @property
+    def is_rolled_back(self) -> bool:
+        """Whether the pool returns, or has returned, to its earlier template."""
+        return self.state == "RolledBack"

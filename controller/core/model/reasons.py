@@ -1,0 +1,123 @@
+"""Why a change is made, and why it is not. Plans, events, conditions, logs and the status page use the same reasons."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+
+class Reason(StrEnum):
+    """Why a step is in the plan."""
+
+    SET_MISSING = "SetMissing"
+    SCALE_OUT = "ScaleOut"
+    SCALE_IN = "ScaleIn"
+    FAILED_CREATE = "FailedCreate"
+    EVICTED = "Evicted"
+    ADOPT = "Adopt"
+    ALL_STOPPED = "AllStopped"
+    POOL_CHANGED = "PoolChanged"
+    POOL_REMOVED = "PoolRemoved"
+    TOMBSTONE = "Tombstone"
+    TOMBSTONE_CANCELLED = "TombstoneCancelled"
+    EXTENSION_MISSING = "ExtensionMissing"
+    LEFT_OVER = "LeftOver"
+    ASKED = "Asked"
+    DRIFTED = "Drifted"
+    UNHEALTHY = "Unhealthy"
+    STOPPED = "Stopped"
+    FAILED = "Failed"
+    OPERATION = "Operation"
+    MAINTENANCE = "Maintenance"
+    EXPIRED = "Expired"
+    MISPLACED = "Misplaced"
+    SPOT_RETURN = "SpotReturn"
+    DRAIN_ENDED = "DrainEnded"
+
+
+REPLACEMENTS = frozenset(
+    {
+        Reason.ASKED,
+        Reason.UNHEALTHY,
+        Reason.FAILED,
+        Reason.OPERATION,
+        Reason.MAINTENANCE,
+        Reason.DRIFTED,
+        Reason.EXPIRED,
+        Reason.MISPLACED,
+        Reason.SPOT_RETURN,
+    }
+)
+"""Reasons to create a VM in place of one that may still serve."""
+
+
+class Prevented(StrEnum):
+    """Why a wanted change is not in the plan."""
+
+    LOCKED = "Locked"
+    LOCKS_UNREADABLE = "LocksUnreadable"
+    HELD = "Held"
+    PROTECTED = "Protected"
+    QUORUM = "Quorum"
+    AVAILABILITY = "Availability"
+    OPEN_SERIAL = "OpenSerial"
+    NO_CAPACITY = "NoCapacity"
+    NOT_OFFERED = "NotOffered"
+    QUOTA = "Quota"
+    SPREAD = "Spread"
+    DOMAIN_CAP = "DomainCap"
+    SET_LIMIT = "SetLimit"
+    OVERSHOOT = "Overshoot"
+    MELTDOWN = "Meltdown"
+    MAX_DELETE = "MaxDelete"
+    APPROVAL = "Approval"
+    NOT_OURS = "NotOurs"
+    UNKNOWN_MEMBER = "UnknownMember"
+    UNIFORM_SET = "UniformSet"
+    OTHER_CONTROLLER = "OtherController"
+    NO_OUTBOUND = "NoOutbound"
+    NETWORK_MISSING = "NetworkMissing"
+    BASIC_LOAD_BALANCER = "BasicLoadBalancer"
+    SUBNET_FULL = "SubnetFull"
+    SUSPENDED = "Suspended"
+    TOMBSTONE_HOLD = "TombstoneHold"
+    STUCK = "Stuck"
+    PROBING = "Probing"
+    POWER_UNKNOWN = "PowerUnknown"
+    BUDGET = "Budget"
+    PER_HOUR = "PerHour"
+    WINDOW = "Window"
+    PAUSED = "Paused"
+    ROLLOUT_STEP = "RolloutStep"
+    NOT_SERVING = "NotServing"
+    NEEDS_REPLACEMENT = "NeedsReplacement"
+    TEMPLATE_UNKNOWN = "TemplateUnknown"
+    ZONE_SUSPECT = "ZoneSuspect"
+    OTHER_ZONE = "OtherZone"
+    GRACE_PERIOD = "GracePeriod"
+    COOLDOWN = "Cooldown"
+    SWITCHED_OFF = "SwitchedOff"
+    DRAINING = "Draining"
+    DRAIN_STUCK = "DrainStuck"
+    IN_PROGRESS = "InProgress"
+    REFUSED = "RequestRefused"
+    REPAIR_FAILED = "RepairFailed"
+
+
+@dataclass(frozen=True, slots=True)
+class Blocked:
+    """A wanted change that is blocked.
+
+    ``until`` is when it may be tried again; None if that is unknown. ``optional``: no other change waits for it,
+    because the VM does not run and is replaced, or a rollout skips it.
+    """
+
+    reason: Prevented
+    detail: str
+    instance: str | None = None
+    until: datetime | None = None
+    optional: bool = False

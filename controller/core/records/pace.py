@@ -1,0 +1,71 @@
+"""When VMs were last disrupted on schedule, as recorded in a tag of the scale set: ``hu2x0:2 hu2x5:1 !hu2w1``.
+
+Each entry has the end of a period of five minutes, and how many VMs were marked in it. The entry with ``!`` is when a VM that
+rebalancing needed could not be created.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model.tags import DISRUPTIONS
+from controller.core.records import values
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.core.model.observed import Observed
+
+HOUR = timedelta(hours=1)
+_PERIOD_MINUTES = 5
+_PERIOD = re.compile(rf"({values.TIME}):(\d{{1,4}})")
+_REFUSAL = re.compile(rf"!({values.TIME})")
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """How many VMs were marked in each period of the last hour, and when rebalancing last found no capacity."""
+
+    periods: tuple[tuple[datetime, int], ...] = ()
+    refused_at: datetime | None = None
+
+    @property
+    def count(self) -> int:
+        """The number of VMs that were marked in the last hour."""
+        return sum(number for _, number in self.periods)
+
+    @property
+    def text(self) -> str:
+        """The value of the tag."""
+        entries = [f"{values.format_time(end)}:{number}" for end, number in self.periods]
+        refusal = [f"!{values.format_time(self.refused_at)}"] if self.refused_at else []
+        return " ".join((*entries, *refusal))
+
+    def with_marks(self, number: int, now: datetime) -> Pace:
+        """Count VMs that are marked now."""
+        end = values.next_minute(now)
+        end += timedelta(minutes=-end.minute % _PERIOD_MINUTES)
+        periods = Counter(dict(self.periods)) + Counter({end: number})
+        return replace(self, periods=tuple(sorted(periods.items())))
+
+    def next_free(self, now: datetime) -> datetime:
+        """Return when the oldest period no longer counts."""
+        return min((end for end, _ in self.periods), default=now) + HOUR
+
+
+def read_pace(observed: Observed) -> Pace:
+    """Read the tag, without periods that ended more than an hour ago."""
+    now, entries = observed.observed_at, values.read(observed, DISRUPTIONS).split()
+    periods: Counter[datetime] = Counter()
+    for entry in filter(None, map(_PERIOD.fullmatch, entries)):
+        end = values.parse_time(entry[1]) or now
+        # Periods far in the future were written with a wrong clock.
+        if now - HOUR < end < now + HOUR:
+            periods[end] += int(entry[2])
+    refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
+    refused_at = values.not_later(values.parse_time(refusal[1]), now) if refusal else None
+    return Pace(tuple(sorted(periods.items())), refused_at)

@@ -1,0 +1,216 @@
+"""Takes a VM out of service, and puts it back.
+
+First its load balancers stop sending new connections. Then the hooks are called until they are done. Without hooks, existing
+connections get the whole timeout. Each step is observed again in each pass, so a new process continues where another stopped.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.core.model.phase import Answer, Phase, classify
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.steps import Traffic
+from controller.core.records import hook_answers, values
+from controller.core.records.memory_updates import failure_of
+from controller.core.safety.network_preflight import backend_pools_in
+from controller.spec.values import Action, Drain
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Reason
+    from controller.core.records.marks import Mark
+
+_OFF = frozenset({PowerState.STOPPED, PowerState.DEALLOCATED})
+_ONLY_TRAFFIC = Drain(timeout_minutes=0)
+_BEGINS = "the drain begins"
+
+
+@dataclass(frozen=True, slots=True)
+class DrainState:
+    """What a drain, or its undoing, waits for (None: it is complete), and what this pass does for it."""
+
+    waits: Blocked | None = None
+    step: Traffic | None = None
+    calls: tuple[HookCall, ...] = ()
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether it does not end without a person."""
+        return self.waits is not None and self.waits.reason is Prevented.DRAIN_STUCK
+
+
+BEGINNING = DrainState(Blocked(Prevented.DRAINING, _BEGINS))
+
+
+@dataclass(frozen=True, slots=True)
+class _Pools:
+    """The backend pools of a VM that are not as they should be.
+
+    ``to_change`` are changed now. ``unread`` says why one is unknown for now, ``refused`` why one cannot be changed at all.
+    """
+
+    to_change: tuple[str, ...]
+    unread: str
+    refused: str
+    has_any: bool
+
+
+def is_needed(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is drained before it is deleted or restarted: the spec has ``drain``, and the VM may be running."""
+    return context.fleet.drain is not None and not _is_off(context, member)
+
+
+def _is_off(context: PlanningContext, member: Member) -> bool:
+    is_new = classify(member.instance, context.now) in {
+        Phase.CREATING,
+        Phase.FAILED_CREATE,
+        Phase.HUNG,
+    }
+    return member.instance.power_state in _OFF or (
+        is_new and member.instance.power_state is not PowerState.RUNNING
+    )
+
+
+def draining(
+    context: PlanningContext, member: Member, mark: Mark, reason: Reason, why: str
+) -> DrainState:
+    """Return how far the drain of a VM is, whose mark has its start."""
+    drain, started = context.fleet.drain or _ONLY_TRAFFIC, mark.drained_at or context.now
+    if _is_off(context, member):
+        return DrainState()
+    deadline = started + timedelta(minutes=drain.timeout_minutes)
+    pools = _pools(context, member, enabled=False)
+    if pools.to_change or pools.unread:
+        step = (
+            Traffic(member.name, pools.to_change, stops=True, reason=reason, why=why)
+            if pools.to_change
+            else None
+        )
+        words = pools.unread or "new connections are being stopped"
+        return DrainState(Blocked(Prevented.DRAINING, words), step)
+    identity = f"{member.name}-{values.format_time(started)}"
+    calls = tuple(
+        _call(context, member, hook, HookPhase.DRAIN, identity, deadline) for hook in drain.hooks
+    )
+    # A VM that does not serve has no connections to wait for, and its hooks may never be done.
+    is_unhealthy = context.health[member.name] is Answer.NO
+    is_over = is_unhealthy or (context.now >= deadline and not drain.waits)
+    if calls:
+        return _by_hooks(context, mark, calls, deadline, is_over=is_over)
+    if is_over or not pools.has_any:
+        return DrainState()
+    if context.now < deadline:
+        words = pools.refused or "existing connections get time to end"
+        return DrainState(Blocked(Prevented.DRAINING, words, until=deadline))
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if pools.refused else None)
+
+
+def _by_hooks(
+    context: PlanningContext,
+    mark: Mark,
+    calls: tuple[HookCall, ...],
+    deadline: datetime,
+    *,
+    is_over: bool,
+) -> DrainState:
+    """Only answers of this pass count, because a VM may have got new work since an earlier one."""
+    answers = {call: hook_answers.last_answer(context.memory, call) for call in calls}
+    if mark.action is Action.DRAIN and all(map(hook_answers.is_done, answers.values())):
+        return DrainState()
+    for call, answer in answers.items():
+        words = hook_answers.describe(call, answer)
+        if answer and answer.result is HookResult.UNDEFINED:
+            return DrainState(Blocked(Prevented.DRAIN_STUCK, words), calls=calls)
+        is_done = hook_answers.is_done(answer)
+        if hook_answers.is_current(answer, context.now) and (is_over or is_done):
+            continue
+        if context.now >= deadline and answer and not (is_over or answer.result is HookResult.DONE):
+            return DrainState(
+                Blocked(Prevented.DRAIN_STUCK, f"the drain is overdue: {words}"), calls=calls
+            )
+        until = deadline if context.now < deadline and not is_over else None
+        return DrainState(Blocked(Prevented.DRAINING, words, until=until), calls=calls)
+    return DrainState(calls=calls)
+
+
+def restoring(context: PlanningContext, member: Member, reason: Reason) -> DrainState:
+    """Return how far a VM is back in service. Its hooks come first, so that it gets no connections before it is ready."""
+    hooks = context.fleet.drain.hooks if context.fleet.drain else ()
+    calls = tuple(
+        _call(context, member, hook, HookPhase.CANCEL, f"{member.name}-cancel") for hook in hooks
+    )
+    if calls and _is_off(context, member):
+        return DrainState(Blocked(Prevented.SWITCHED_OFF, "its drain is undone when it runs again"))
+    for call in calls:
+        answer = hook_answers.last_answer(context.memory, call)
+        if answer is None or answer.result is not HookResult.DONE:
+            is_stuck = answer is not None and answer.result is not HookResult.PENDING
+            words = hook_answers.describe(call, answer)
+            return DrainState(
+                Blocked(Prevented.DRAIN_STUCK if is_stuck else Prevented.DRAINING, words),
+                calls=calls,
+            )
+    pools = _pools(context, member, enabled=True)
+    if pools.to_change:
+        step = Traffic(
+            member.name, pools.to_change, stops=False, reason=reason, why="its drain is undone"
+        )
+        return DrainState(Blocked(Prevented.DRAINING, "new connections are being allowed"), step)
+    if pools.unread:
+        return DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    is_down = any(
+        pool.enabled.get(member.name) is False for pool in context.observed.backend_pools.values()
+    )
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_down else None)
+
+
+def _call(
+    context: PlanningContext,
+    member: Member,
+    hook: str,
+    phase: HookPhase,
+    identity: str,
+    deadline: datetime | None = None,
+) -> HookCall:
+    pool = context.pools.get(member.name)
+    return HookCall(
+        hook,
+        phase,
+        identity,
+        member.name,
+        pool.name if pool else member.pool or "",
+        deadline=deadline,
+    )
+
+
+def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools:
+    """Compare the backend pools of a VM with what they should do: those of its template, and others that it is found in."""
+    known, pool = context.observed.backend_pools, context.pools.get(member.name)
+    template = member.template or (pool.template if pool else None)
+    ids = [one.lower() for one in backend_pools_in(template)] if template else []
+    ids += [key for key, found in known.items() if member.name in found.enabled and key not in ids]
+    to_change: list[str] = []
+    unread = refused = ""
+    has_any = False
+    for key in ids:
+        found, name = known.get(key), f"backend pool {key.rpartition('/')[2]}"
+        failure = failure_of(context.memory, key, Action.DRAIN)
+        if found is None or (found.error and not found.is_lasting):
+            unread = f"{name} could not be read" + (f": {found.error}" if found else "")
+        elif found.error:
+            refused = f"{name} cannot be read: {found.error}"
+        elif found.enabled.get(member.name, enabled) is not enabled:
+            if failure and failure.until > context.now:
+                refused = f"{name} cannot be changed: {failure.detail}"
+            else:
+                to_change.append(key)
+        has_any |= found is None or bool(found.error) or member.name in found.enabled
+    return _Pools(tuple(to_change), unread, refused, has_any)

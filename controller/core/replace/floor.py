@@ -1,0 +1,218 @@
+"""What keeps a marked VM in service for now: the availability floor, the majority of voters, and work in another zone."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.candidates import rebalance
+from controller.core.candidates.candidate import Effect
+from controller.core.candidates.table import find_candidates
+from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.tags import REPLACES
+from controller.core.model.topology import REGION
+from controller.core.replace import marking
+from controller.core.rollout.failures import grace_period
+from controller.core.safety import disruption_blockers, limits
+from controller.core.safety.availability import count_serving
+from controller.core.safety.budget import budget_of, fleet_budget
+from controller.core.safety.quorum import voting_group
+from controller.core.scale import early_deletion, scaling
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.replace.marking import Work
+    from controller.core.safety.availability import Availability
+
+_YOUNG = timedelta(days=1)
+"""If a younger VM does not serve, its template may be broken, so it is waited for."""
+
+
+class Floor:
+    """The VMs that serve, while a plan chooses which ones it takes out of service.
+
+    Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them.
+    """
+
+    def __init__(
+        self, context: PlanningContext, draft: PlanDraft, present: Sequence[Member]
+    ) -> None:
+        works = marking.select(context).active
+        drained = (
+            one
+            for one in works
+            if one.mark.has_no_traffic and not (one.mark.acted_at or one.mark.stays_drained)
+        )
+        serving = {
+            **context.serving,
+            **{name: Answer.NO for name, mark in context.marks.items() if mark.has_no_traffic},
+            **{one.member.name: context.health[one.member.name] for one in drained},
+        }
+        counted = replace(context, serving=serving)
+        self._context = context
+        self._serving = serving
+        self.early = _missing_early(context, draft, present)
+        self._stuck, unknown = _stuck(context, present)
+        self._availability = _with_unknown(count_serving(counted, present), unknown)
+        self._voters = voting_group(counted, present) if context.fleet.quorum else None
+        self._taken: Member | None = next(
+            (
+                one.member
+                for one in works
+                if one.mark.acted_at and one.mark.action is not Action.UPDATE and _was_serving(one)
+            ),
+            None,
+        )
+        self._lacking = {context.topology.domain_of(one) for one in context.by_phase.creating}
+        self._lacking.update(
+            choice.cell.domain for _, placed in draft.placed for choice in placed.choices
+        )
+
+    def shortage(self, work: Work) -> Blocked | None:
+        """Return that too few others serve, or vote; None if the fleet can do without the VM."""
+        member = work.member
+        found = replace(self._availability, desired=self._least(work)).blocker(member)
+        if found is None and self._voters:
+            # A voter that is drained or restarted stays a member of the group.
+            stays = work.mark.action is not Action.REPLACE or self._context.fleet.drain is not None
+            size = max(self._voters.desired, self._voters.left * stays)
+            found = replace(self._voters, changing="", desired=size).blocker(member)
+        return Blocked(found.reason, found.detail) if found else None
+
+    def other_work(self, work: Work) -> Blocked | None:
+        """Return that another voter, or a VM in another zone, comes first; None if none does."""
+        member, topology = work.member, self._context.topology
+        changing = self._voters and (self._voters.changing or (self._taken and self._taken.name))
+        if changing:
+            return Blocked(
+                Prevented.QUORUM,
+                f"{changing} is being changed, and only one voter may change at a time",
+            )
+        if self._serving[member.name] is Answer.NO or topology.kind == REGION:
+            return None
+        busy = {topology.domain_of(self._taken)} if self._taken else set()
+        if self._lacking and self._is_missed(member):
+            busy |= self._lacking
+        own = topology.domain_of(member)
+        if not busy or busy == {own}:
+            return None
+        other = topology.name(min(busy - {own}))
+        return Blocked(
+            Prevented.OTHER_ZONE,
+            f"VMs in {other} are being changed, and only one {topology.noun} is at a time",
+        )
+
+    def take(self, work: Work, *, begins: bool = True) -> None:
+        """Count a VM as out of service. Unless ``begins``, it only is not back yet."""
+        member = work.member
+        self._availability = self._availability.without(member)
+        if self._voters:
+            self._voters = self._voters.without(member)
+        if begins and (self._voters or self._serving[member.name] is not Answer.NO):
+            self._taken = self._taken or member
+
+    def _is_missed(self, member: Member) -> bool:
+        """Whether fewer VMs than desired serve without a VM."""
+        desired = {
+            name: wanted - self._stuck[name] for name, wanted in self._availability.desired.items()
+        }
+        return replace(self._availability, desired=desired).blocker(member) is not None
+
+    def _least(self, work: Work) -> dict[str | None, int]:
+        fleet, reason, action = self._context.fleet, work.candidate.reason, work.mark.action
+        missing: dict[str | None, int] = {
+            one.name: budget_of(fleet, one).missing for one in fleet.pools
+        }
+        missing[None] = fleet_budget(fleet).missing
+        desired, early, stuck = self._availability.desired, self.early, self._stuck
+        if reason in rebalance.REASONS:
+            return {
+                name: max(min(1, wanted), wanted - stuck[name]) for name, wanted in desired.items()
+            }
+        if not marking.needs_substitute(self._context, reason, action):
+            return {
+                name: max(1, wanted - max(1, missing[name])) for name, wanted in desired.items()
+            }
+        # The last one that serves is taken first only if the spec allows that all are missing.
+        return {
+            name: max(
+                min(1, max(0, wanted - missing[name])),
+                wanted - stuck[name] - max(early, missing[name]),
+            )
+            for name, wanted in desired.items()
+        }
+
+
+def _was_serving(work: Work) -> bool:
+    return (
+        work.candidate.reason not in {Reason.UNHEALTHY, Reason.STOPPED}
+        and work.mark.action is not Action.START
+    )
+
+
+def _with_unknown(availability: Availability, unknown: Mapping[str | None, int]) -> Availability:
+    """Do not wait for VMs that may serve to do so certainly, if nothing will change them."""
+    more = Counter({(name, Answer.YES): number for name, number in unknown.items()})
+    present, every = Counter(availability.present), Counter(availability.with_unanswered)
+    present.update(more)
+    every.update(more)
+    return replace(availability, present=present, with_unanswered=every)
+
+
+def _stuck(
+    context: PlanningContext, present: Sequence[Member]
+) -> tuple[Counter[str | None], Counter[str | None]]:
+    """Count the VMs that are not waited for, by pool and for the fleet: those that do not serve, and those that may.
+
+    Otherwise one of them would stop every replacement.
+    """
+    off: Counter[str | None] = Counter()
+    unknown: Counter[str | None] = Counter()
+    for member in present:
+        answer = context.serving[member.name]
+        if answer is not Answer.YES and _is_stuck(context, member):
+            (off if answer is Answer.NO else unknown).update(
+                (context.pools[member.name].name, None)
+            )
+    return off, unknown
+
+
+def _is_stuck(context: PlanningContext, member: Member) -> bool:
+    candidate = find_candidates(context).get(member.name)
+    if candidate and candidate.effect < Effect.FORBIDS and not candidate.needs_person:
+        is_next = candidate.effect is Effect.NONE or candidate.reason is not Reason.DRIFTED
+        if is_next or member.name in context.replacing:
+            return False
+    if disruption_blockers.is_off_on_purpose(context, member):
+        return True
+    found, now = member.instance, context.now
+    is_young = found.created_at is None or now - found.created_at < _YOUNG
+    is_successor = found.tags.get(REPLACES) in context.replacing
+    if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
+        return False
+    is_settled = classify(found, now) not in {
+        Phase.CREATING,
+        Phase.RUNNING,
+    } and not depends_on_unknown_power(found)
+    return is_settled and now >= context.since(member) + grace_period(context.fleet)
+
+
+def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:
+    """Return how many VMs are taken out of service before others serve, because there is no room for these."""
+    is_creating = any(placed.choices for _, placed in draft.placed) or context.by_phase.creating
+    is_forbidden = context.fleet.quorum or context.fleet.update.max_unavailable is not None
+    if is_creating or is_forbidden or not early_deletion.lacks_room(draft.blocked):
+        return 0
+    marked = [one for one in present if one.name in context.replacing]
+    others = [one for one in present if one.name not in context.replacing]
+    if not scaling.makes_room(context, others, marked):
+        return 0
+    return max(1, context.fleet.replicas // early_deletion.ONE_IN)

@@ -1,0 +1,191 @@
+"""Decides about the marks on which no work continues, and returns all of them to the tag."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.candidates import rebalance
+from controller.core.candidates.candidate import Candidate, Effect, present_marks
+from controller.core.candidates.maintenance import queue_operations
+from controller.core.model import tags
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.records import values
+from controller.core.records.marks import Mark, format_marks, key_of, read_marks, without_traffic
+from controller.core.records.operations import format_operations
+from controller.core.records.pace import read_pace
+from controller.core.replace import drain, marking
+from controller.core.safety.disruption_blockers import LASTING
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.replace.marking import Work
+    from controller.core.replace.outcome import Outcomes
+
+_REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
+"""Reasons that cannot be found again, so that their marks are stored while they wait."""
+_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
+
+
+def update_marks(outcomes: Outcomes) -> None:
+    """Add the new values of the tags with marks, operations and the pace to the plan."""
+    context, draft = outcomes.context, outcomes.draft
+    selection = marking.select(context)
+    # A scale-in may delete a VM that was to be replaced or restarted.
+    decided = {*outcomes.marks, *(one.name for one in draft.deleted)}
+    new = [one for one in selection.new if one.member.name not in decided]
+    for one in new:
+        outcomes.add(one, _new_mark(context, one), Stage.MARKED)
+    for one, obstacle in selection.pending:
+        if one.member.name not in decided:
+            _wait(outcomes, one, obstacle)
+    for work in selection.resting:
+        if work.member.name not in decided:
+            _rest(outcomes, work)
+    if context.observed.locks is None:
+        waiting = [(one.instance, one.waits) for one in draft.disruptions if one.waits]
+        draft.blocked += [
+            replace(waits, instance=name)
+            for name, waits in waiting
+            if waits.reason is Prevented.LOCKS_UNREADABLE
+        ]
+        return
+    _end_others(outcomes)
+    text = format_marks(_all_marks(outcomes))
+    draft.leaving = None if text == values.read(context.observed, tags.LEAVING) else text
+    records = {
+        tags.OPERATIONS: format_operations(queue_operations(context).reach),
+        tags.DISRUPTIONS: _pace(context, sum(one.is_scheduled for one in new)),
+    }
+    draft.records = {
+        name: text for name, text in records.items() if text != values.read(context.observed, name)
+    }
+
+
+def _previous(context: PlanningContext, name: str) -> Mark | None:
+    return present_marks(context).get(name) or queue_operations(context).marks.get(name)
+
+
+def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
+    """A drain continues for the same reason, as between the attempts of a repair. Any other is undone until it is needed."""
+    before = _previous(context, one.member.name) or Mark(key_of(one.member), None)
+    before = before if before.reason is one.reason else before.undrained()
+    return replace(
+        before, reason=one.reason, waits=False, action=one.action, sent=0, acted_at=None, unknown=""
+    )
+
+
+def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
+    """Record why a VM waits. Its drain is undone, and its mark is kept only if that cannot be found again."""
+    context, name = outcomes.context, one.member.name
+    mark = _previous(context, name)
+    if one.reason is Reason.ASKED and one.effect is Effect.FORBIDS and obstacle.instance:
+        outcomes.draft.blocked.append(obstacle)
+    elif (
+        obstacle.reason in LASTING
+        and obstacle.instance
+        and one.reason in {Reason.DRIFTED, Reason.UNHEALTHY, Reason.OPERATION}
+    ):
+        outcomes.draft.blocked.append(replace(obstacle, optional=True))
+    if mark and mark.reason is one.reason and one.reason in _REPAIRS and mark.acted_at:
+        outcomes.add(one, mark, Stage.PENDING, obstacle)
+    elif mark and mark.reason is one.reason and one.reason in _REQUESTS:
+        waiting = replace(mark, waits=True)
+        if mark.waits and mark.drained_at and one.effect < Effect.FORBIDS:
+            outcomes.add(one, waiting, Stage.PENDING, obstacle)
+        else:
+            outcomes.restore(one, waiting, Stage.PENDING, obstacle)
+    elif mark and mark.has_no_traffic:
+        _end(outcomes, one, mark)
+    else:
+        outcomes.add(one, None, Stage.PENDING, obstacle)
+
+
+def _rest(outcomes: Outcomes, work: Work) -> None:
+    one, mark = work.candidate, work.mark
+    if one.serves_again or mark.restoring:
+        outcomes.restore(one, mark, Stage.RESTING, one.obstacle)
+    elif mark.action is Action.DRAIN:
+        state = drain.draining(outcomes.context, one.member, mark, one.reason, one.why)
+        outcomes.carry_out(state)
+        outcomes.add(
+            one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits or one.obstacle
+        )
+    else:
+        outcomes.add(one, mark, Stage.RESTING, one.obstacle)
+
+
+def _end(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
+    """Restore the traffic of a VM, and only then remove its mark."""
+    ended = mark.ended()
+    if ended is None or ended.reason is not Reason.DRAIN_ENDED:
+        outcomes.marks[one.member.name] = ended
+        return
+    back = Candidate(one.member, Reason.DRAIN_ENDED, "it no longer has to be drained", Action.DRAIN)
+    if not mark.restoring:
+        outcomes.add(back, ended, Stage.RESTORING)
+    elif drain.restoring(outcomes.context, one.member, back.reason).waits is None:
+        outcomes.marks[one.member.name] = None
+    else:
+        outcomes.restore(back, ended, Stage.RESTORING, None)
+
+
+def _end_others(outcomes: Outcomes) -> None:
+    """End the marks whose reason no longer exists. If the scale set has lost its tags, drains are undone."""
+    context = outcomes.context
+    deleted = {one.name for one in outcomes.draft.deleted}
+    lost = without_traffic(context.observed) if context.observed.serials is None else ()
+    for member in (
+        (*context.by_phase.staying, *context.by_phase.outside) if context.marks or lost else ()
+    ):
+        mark = present_marks(context).get(member.name)
+        if mark is None and member.name in lost:
+            mark = Mark(key_of(member), Reason.DRAIN_ENDED, restoring=True)
+        if mark and member.name not in outcomes.marks and member.name not in deleted:
+            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), mark)
+
+
+def _all_marks(outcomes: Outcomes) -> list[Mark]:
+    """Return the marks in the order of the tag, then the new ones.
+
+    VMs that have failed or are being deleted keep what must not be lost if they come back. Marks of newer versions stay.
+    """
+    context = outcomes.context
+    found: dict[str, Mark | None] = {
+        one.key: one if one.reason is None else None for one in read_marks(context.observed)
+    }
+    deleted = {one.name for one in outcomes.draft.deleted}
+    failed = {one.name for one in context.by_phase.failed}
+    for name, mark in present_marks(context).items():
+        is_kept = (
+            mark.has_no_traffic
+            or name in deleted
+            or (mark.reason is Reason.ASKED and name in failed)
+        )
+        found[mark.key] = mark if is_kept else None
+    found |= {mark.key: mark for mark in queue_operations(context).marks.values()}
+    keys = {
+        one.name: key_of(one)
+        for one in context.observed.owned
+        if one.name in outcomes.marks and one.name in context.marks
+    }
+    for name, new in outcomes.marks.items():
+        if new is not None:
+            found[new.key] = new
+        elif name in keys:
+            found[keys[name]] = None
+    return [mark for mark in found.values() if mark]
+
+
+def _pace(context: PlanningContext, marked: int) -> str:
+    pace, wanted = read_pace(context.observed), context.fleet.rebalance
+    if marked and context.fleet.update.per_hour is not None:
+        pace = pace.with_marks(marked, context.now)
+    if rebalance.is_refused(context):
+        return replace(pace, refused_at=values.next_minute(context.now)).text
+    cooldown = timedelta(minutes=wanted.cooldown_minutes if wanted else 0)
+    is_over = pace.refused_at is not None and pace.refused_at + cooldown <= context.now
+    return replace(pace, refused_at=None).text if is_over else pace.text

@@ -1,0 +1,118 @@
+"""With ``drain``, the VMs that a scale-in has chosen are drained before they are deleted.
+
+They are marked outside the budget, and only after the approval that their deletion needs. The scale-in chooses again in each
+pass and prefers them; those that it no longer needs are put back into service.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.candidates.candidate import Candidate
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete
+from controller.core.records import values
+from controller.core.records.marks import Mark, key_of
+from controller.core.replace import drain, marking
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from controller.core.model.steps import Approval
+    from controller.core.replace.outcome import Outcomes
+
+_REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
+_NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
+_ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
+
+
+def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
+    """Take the VMs that are not drained yet out of the deletions."""
+    context, draft = outcomes.context, outcomes.draft
+    if context.fleet.drain is None:
+        return
+    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
+    members = {one.name: one for one in draft.deleted}
+    candidates = [
+        Candidate(members[victim.instance], step.reason, victim.why)
+        for step in draft.steps
+        if isinstance(step, Delete) and step.reason in _REASONS and not is_unapproved
+        for victim in step.victims
+    ]
+    drainer = _Drainer(outcomes)
+    marked_first = sorted(candidates, key=lambda one: one.member.name not in context.marks)
+    kept = {one.member.name for one in marked_first if not drainer.is_drained(one)}
+    if not kept:
+        return
+    steps = (
+        replace(step, victims=tuple(one for one in step.victims if one.instance not in kept))
+        if isinstance(step, Delete)
+        else step
+        for step in draft.steps
+    )
+    draft.steps = [step for step in steps if not isinstance(step, Delete) or step.victims]
+    draft.deleted = [one for one in draft.deleted if one.name not in kept]
+
+
+class _Drainer:
+    """Drains as many VMs as the tag has room for."""
+
+    def __init__(self, outcomes: Outcomes) -> None:
+        context = outcomes.context
+        new = (
+            marking.full_length(context, one.member, one.action)
+            for one in marking.select(context).new
+        )
+        self._outcomes = outcomes
+        self._characters = marking.tag_room(context) - marking.used_length(context) - sum(new)
+        self._voters = sum(
+            mark is not None and marking.is_committed(mark) for mark in outcomes.marks.values()
+        )
+
+    def is_drained(self, one: Candidate) -> bool:
+        """Take the next step of the drain of a VM, and return whether it may be deleted."""
+        outcomes, context, member = self._outcomes, self._outcomes.context, one.member
+        before = context.marks.get(member.name)
+        if not drain.is_needed(context, member):
+            return True
+        if obstacle := self._obstacle(one, before):
+            if before is None:
+                outcomes.add(one, None, Stage.PENDING, obstacle)
+            return False
+        started = before.drained_at if before else None
+        mark = Mark(
+            key_of(member), Reason.SCALE_IN, drained_at=started or values.next_minute(context.now)
+        )
+        mark = replace(
+            mark,
+            stays_drained=bool(
+                started and before and (before.action is Action.DRAIN or before.stays_drained)
+            ),
+        )
+        is_observed = (
+            started is not None and before is not None and before.reason is Reason.SCALE_IN
+        )
+        state = (
+            drain.draining(context, member, mark, one.reason, one.why)
+            if is_observed
+            else drain.BEGINNING
+        )
+        outcomes.carry_out(state)
+        outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
+        return state.waits is None
+
+    def _obstacle(self, one: Candidate, before: Mark | None) -> Blocked | None:
+        context = self._outcomes.context
+        if context.fleet.quorum and self._voters:
+            return _ONE_VOTER
+        length = (
+            0
+            if before and before.has_no_traffic
+            else marking.full_length(context, one.member, one.action)
+        )
+        if length > max(0, self._characters):
+            return _NO_ROOM
+        self._characters -= length
+        self._voters += 1
+        return None

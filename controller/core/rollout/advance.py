@@ -1,0 +1,113 @@
+"""Advances the rollout of each pool by one observation: edits, failures, steps."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.model.tags import ROLLOUT
+from controller.core.records import memory_updates, values, versions
+from controller.core.records.progress import IMAGE_VERSION, Pause, State, format_progress
+from controller.core.rollout import edits, failures, members, steps
+from controller.core.safety import limits
+from controller.spec.values import Action, ReplacePolicy
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import FailedRequest, Member
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Pool
+
+
+@once_per_context
+def advance(context: PlanningContext) -> Mapping[str, Progress]:
+    """Return the progress of each pool after this observation, by pool name; empty if the spec wants no rollouts."""
+    recorded = edits.after_edits(context)
+    if is_stopped(context):
+        return recorded
+    pools = (pool for pool in context.fleet.pools if pool.name in recorded)
+    return {pool.name: _advance(context, pool, recorded[pool.name]) for pool in pools}
+
+
+def is_stopped(context: PlanningContext) -> bool:
+    """Whether no VM is replaced, drained or restarted, because the fleet is suspended or to be deleted."""
+    return context.fleet.absent or limits.is_observe_only(context.fleet)
+
+
+def running(context: PlanningContext) -> Iterator[tuple[Pool, Progress]]:
+    """Yield the pools whose outdated VMs are changed, now or later."""
+    progress = {} if is_stopped(context) else advance(context)
+    for pool in context.fleet.pools:
+        if pool.name in progress and progress[pool.name].state is not State.IDLE:
+            yield pool, progress[pool.name]
+
+
+@once_per_context
+def all_outdated(context: PlanningContext) -> tuple[Member, ...]:
+    """Return the VMs that the rollouts of all pools change, now or later."""
+    return tuple(
+        one
+        for pool, progress in running(context)
+        for one in members.outdated(context, pool, progress)
+    )
+
+
+def new_tag_value(context: PlanningContext) -> str | None:
+    """Return the new value of the tag; None if it stays as it is."""
+    if is_stopped(context):
+        return None
+    text = format_progress(advance(context).values())
+    return None if text == values.read(context.observed, ROLLOUT) else text
+
+
+def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
+    if progress.pause or (
+        progress.state is State.ROLLING and steps.is_held(context, pool, progress)
+    ):
+        return replace(progress, serving_since=None)
+    progress = failures.after_failures(context, pool, progress)
+    if progress.pause or progress.state is not State.ROLLING:
+        return progress
+    return steps.after_steps(context, pool, progress)
+
+
+def _with_image_version(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Record which version the first VMs got for ``latest``, so that all later ones get the version that was tried."""
+    if (
+        progress.image
+        or progress.state is State.ROLLED_BACK
+        or not versions.is_floating(pool.template)
+    ):
+        return progress
+    found = Counter(one.instance.image_version for one in members.updated(context, pool, progress))
+    valid = (one for one, _ in found.most_common() if one and re.fullmatch(IMAGE_VERSION, one))
+    return replace(progress, image=next(valid, ""))
+
+
+def _after_refusals(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Pause if Azure has refused a change in place, until the spec allows replacements instead."""
+    if context.fleet.update.replace is ReplacePolicy.ALWAYS:
+        is_over = progress.pause is Pause.NEEDS_REPLACEMENT
+        return replace(progress, pause=None) if is_over else progress
+    if progress.pause or not refused_update(context, pool):
+        return progress
+    return replace(progress, pause=Pause.NEEDS_REPLACEMENT)
+
+
+def refused_update(context: PlanningContext, pool: Pool) -> FailedRequest | None:
+    """Return the refusal of a change in place that is in progress; None if there is none."""
+    for name, mark in context.marks.items():
+        failure = memory_updates.failure_of(context.memory, name, Action.UPDATE)
+        if failure is None or mark.acted_at is None or context.pools.get(name) is not pool:
+            continue
+        is_latest = failure.at > mark.acted_at - timedelta(minutes=1)
+        if is_latest and failure.is_refusal and not failure.is_forbidden:
+            return failure
+    return None

@@ -1,0 +1,203 @@
+"""Which new VMs have failed, and when that stops a rollout."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model.phase import (
+    Answer,
+    Phase,
+    classify,
+    depends_on_unknown_power,
+    is_being_stopped,
+)
+from controller.core.model.serials import serial_of
+from controller.core.model.tags import REPLACES
+from controller.core.records import versions
+from controller.core.records.progress import MAX_COUNTED, Pause, State
+from controller.core.rollout import members, outage
+from controller.core.safety import disruption_blockers
+from controller.spec.values import Action, OnFailure, ReplacePolicy
+from providers.azure_errors import AllocationFailure, allocation_failure
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Fleet, Pool
+
+FAILED_PERCENT = 20
+DEFAULT_GRACE = timedelta(minutes=10)
+
+
+def grace_period(fleet: Fleet) -> timedelta:
+    """How long a VM may be unhealthy before that counts."""
+    return timedelta(minutes=fleet.repair.grace_minutes) if fleet.repair else DEFAULT_GRACE
+
+
+def progress_deadline(fleet: Fleet) -> timedelta:
+    """How long a new or restarted VM may take until it serves."""
+    return timedelta(minutes=fleet.update.progress_deadline_minutes)
+
+
+def is_watched(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether new VMs of a pool can fail: its rollout is not done, or its rollback has VMs left to change."""
+    if progress.state is State.ROLLED_BACK:
+        old = members.outdated(context, pool, progress)
+        return any(context.blockers.may_delete(one.name) for one in old)
+    return progress.state is State.ROLLING
+
+
+def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping[str, datetime]:
+    """Return the new VMs that do not serve, each with the time from which it has failed.
+
+    VMs that a person has switched off, that Azure does not show, or that suffer from an outage do not fail. Creations have a
+    timeout of their own.
+    """
+    if not is_watched(context, pool, progress) or outage.affects_old_vms(context, pool):
+        return {}
+    suspect = outage.failing_domains(context)
+    return {
+        one.name: _fails_at(context, progress, one)
+        for one in members.updated(context, pool, progress)
+        if context.health[one.name] is not Answer.YES
+        and classify(one.instance, context.now) is not Phase.CREATING
+        and members.is_new(one, progress)
+        and not is_excused(context, one)
+        and context.topology.domain_of(one) not in suspect
+    }
+
+
+def is_excused(context: PlanningContext, member: Member) -> bool:
+    """Whether it says nothing about the template that a VM does not serve."""
+    found, mark = member.instance, context.marks.get(member.name)
+    is_restarted = (
+        mark and mark.action is not Action.UPDATE and mark.is_in_progress(found, context.now)
+    )
+    is_unseen = depends_on_unknown_power(found)
+    is_off = is_being_stopped(found) or disruption_blockers.is_off_on_purpose(context, member)
+    return bool(is_restarted or is_unseen or is_off)
+
+
+def _fails_at(context: PlanningContext, progress: Progress, member: Member) -> datetime:
+    deadline = progress_deadline(context.fleet)
+    grace = min(deadline, grace_period(context.fleet))
+    started = min(member.instance.created_at or context.since(member), context.now)
+    after_outage = (
+        outage.last_seen(context, member, f"pool {context.pools[member.name].name}") or started
+    ) + grace
+    # If the VM that it replaces is still waiting for it, it has never served. A new process can see that, too.
+    waiting = context.marks.get(member.instance.tags.get(REPLACES, ""))
+    never_served = waiting and not waiting.has_no_traffic and progress.serving_since is None
+    since = started if never_served else context.since(member)
+    return max(started + deadline, since + grace, after_outage)
+
+
+def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:
+    """Whether a failed VM is replaced. One that was updated in place is not: it may have data."""
+    if context.fleet.update.replace is ReplacePolicy.NEVER or not members.was_created(
+        member, progress
+    ):
+        return False
+    found = disruption_blockers.protection(context, member, Action.REPLACE)
+    found = found or disruption_blockers.switched_off(context, member)
+    return found is None or found.reason not in disruption_blockers.LASTING
+
+
+def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Count the VMs that have failed, and roll back or pause if they are too many."""
+    if not is_watched(context, pool, progress):
+        return progress
+    due = failing(context, pool, progress)
+    new = [one for one in members.updated(context, pool, progress) if members.is_new(one, progress)]
+    failed = [one for one in new if one.name in due and due[one.name] <= context.now]
+    never_ran = _failed_creations(context, pool, progress)
+    progress, uncounted = _counted(context, progress, new, [*failed, *never_ran])
+    count = progress.failed + uncounted
+    every = len(new) + max(0, count - len(failed))
+    # A second VM shows that the first did not fail by chance. If the first must stay, there is no second.
+    is_certain = count > 1 or any(not is_replaceable(context, progress, one) for one in failed)
+    if count and is_certain and 100 * count > FAILED_PERCENT * every:
+        return _stopped(context, replace(progress, failed=count))
+    return progress
+
+
+def _failed_creations(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+    """Return the new VMs that never started, unless Azure had no capacity or quota for them."""
+    wanted = members.wanted_version(context, pool, progress)
+    if wanted is None or outage.affects_old_vms(context, pool):
+        return []
+    return [
+        one
+        for one in context.members_of(pool, context.by_phase.failed)
+        if classify(one.instance, context.now) is not Phase.EVICTED
+        and members.is_updated(wanted, one, progress.oldest)
+        and members.was_created(one, progress)
+        and context.topology.domain_of(one) not in outage.failing_domains(context)
+        and not _lacked_capacity(one)
+    ]
+
+
+def _lacked_capacity(member: Member) -> bool:
+    failure = member.instance.failure
+    return failure is not None and allocation_failure(failure.code) is not AllocationFailure.OTHER
+
+
+def _counted(
+    context: PlanningContext, progress: Progress, new: list[Member], failed: list[Member]
+) -> tuple[Progress, int]:
+    """Count each failed VM once, and no longer if it has recovered. Also return how many the tag has no room for."""
+    recovered = {serial_of(one.name) for one in new if context.health[one.name] is Answer.YES}
+    counted = [serial for serial in progress.counted if serial not in recovered]
+    count = max(0, progress.failed - (len(progress.counted) - len(counted)))
+    more = [serial for one in failed if (serial := serial_of(one.name)) and serial not in counted]
+    if len(counted) + len(more) > MAX_COUNTED:
+        existing = {serial_of(one.name) for one in context.observed.owned}
+        counted = [serial for serial in counted if serial in existing]
+    added = more[: MAX_COUNTED - len(counted)]
+    return replace(progress, failed=count + len(added), counted=(*counted, *added)), len(
+        more
+    ) - len(added)
+
+
+def _stopped(context: PlanningContext, progress: Progress) -> Progress:
+    """Return the progress of a rollout whose template has failed."""
+    if progress.state is State.ROLLED_BACK:
+        return replace(progress, pause=Pause.ROLLBACK_FAILED)
+    if context.fleet.update.on_failure is OnFailure.PAUSE or progress.good == progress.target:
+        return replace(progress, pause=Pause.FAILED, serving_since=None)
+    obstacle = rollback_obstacle(context, progress)
+    if obstacle is Pause.TEMPLATE_UNKNOWN and context.observed.versions_error:
+        return progress
+    if obstacle:
+        return replace(progress, pause=obstacle, serving_since=None)
+    return rolled_back(context, progress)
+
+
+def rollback_obstacle(context: PlanningContext, progress: Progress) -> Pause | None:
+    """Return why VMs cannot be created from the last proven template; None if they can."""
+    good = members.good_version(context, progress)
+    if good is None:
+        return Pause.TEMPLATE_UNKNOWN
+    image = versions.image_key(versions.image_of(good.template, progress.good_image))
+    return Pause.IMAGE_MISSING if image in context.observed.missing_images else None
+
+
+def rolled_back(context: PlanningContext, progress: Progress) -> Progress:
+    """Return the progress at the start of a rollback."""
+    return replace(
+        progress,
+        state=State.ROLLED_BACK,
+        pause=None,
+        serving_since=None,
+        first=context.open_serials.serials.next,
+        oldest=0,
+        failed=0,
+        counted=(),
+        is_new=False,
+    )

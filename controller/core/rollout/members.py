@@ -1,0 +1,102 @@
+"""Which VMs of a pool a rollout has to change, and which it has changed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.serials import serial_of
+from controller.core.model.tags import created_from
+from controller.core.records import versions
+from controller.core.records.progress import State
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Pool, PoolVersion
+
+
+def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) -> bool:
+    """Whether a VM has another template or size, or a serial number below ``oldest``.
+
+    The template of an adopted VM, and one from a newer version of Evenkeel, are unknown and count as current.
+    """
+    if member.adopted or member.fingerprint is None:
+        return False
+    if oldest > 0 and (serial_of(member.name) or 0) < oldest:
+        return True
+    size, template = member.instance.size.lower(), version.template
+    if not any(one.name.lower() == size for one in version.sizes):
+        return True
+    if created_from(template, member.fingerprint):
+        return False
+    known = {
+        one.partition(":")[0] for one in (template.fingerprint, *template.earlier_fingerprints)
+    }
+    return member.fingerprint.partition(":")[0] in known
+
+
+def is_updated(version: Pool | PoolVersion, member: Member, oldest: int = 0) -> bool:
+    """Whether a VM surely has a template and one of its sizes. Adopted VMs prove nothing about a template."""
+    is_known = not member.adopted and created_from(version.template, member.fingerprint)
+    return is_known and not is_outdated(version, member, oldest)
+
+
+def good_version(context: PlanningContext, progress: Progress) -> PoolVersion | None:
+    """Return the template and sizes that were proven before those of the spec; None if they are unknown."""
+    known = context.observed.versions
+    return context.cached(
+        (good_version, progress.good), lambda: versions.find_version(known, progress.good)
+    )
+
+
+def wanted_version(context: PlanningContext, pool: Pool, progress: Progress) -> PoolVersion | None:
+    """Return the template and sizes that all VMs of a pool should have; None if a rollback does not know them."""
+    if progress.state is State.ROLLED_BACK:
+        return good_version(context, progress)
+    return versions.version_of(pool)
+
+
+def staying(context: PlanningContext, pool: Pool) -> Sequence[Member]:
+    """Return the VMs of a pool that are neither being deleted nor have failed or been evicted."""
+    return context.cached(
+        (staying, pool.name), lambda: context.members_of(pool, context.by_phase.staying)
+    )
+
+
+def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
+    """Return the VMs of a pool that the rollout, or the rollback, changes."""
+
+    def find() -> Sequence[Member]:
+        wanted, members = wanted_version(context, pool, progress), staying(context, pool)
+        if wanted is None:
+            return [one for one in members if is_updated(pool, one)]
+        return [one for one in members if one.owned and is_outdated(wanted, one, progress.oldest)]
+
+    return context.cached((outdated, *_identity(pool, progress)), find)
+
+
+def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
+    """Return the VMs of a pool that surely have the template and sizes that they should have."""
+
+    def find() -> Sequence[Member]:
+        wanted, members = wanted_version(context, pool, progress), staying(context, pool)
+        return [one for one in members if wanted and is_updated(wanted, one, progress.oldest)]
+
+    return context.cached((updated, *_identity(pool, progress)), find)
+
+
+def is_new(member: Member, progress: Progress) -> bool:
+    """Whether an up-to-date VM got its template in this rollout or rollback, so that it can show that this has failed."""
+    return progress.is_new or was_created(member, progress)
+
+
+def was_created(member: Member, progress: Progress) -> bool:
+    """Whether a VM was created after this rollout or rollback began."""
+    return (serial_of(member.name) or 0) >= progress.first
+
+
+def _identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
+    return pool.name, progress.oldest, progress.state is State.ROLLED_BACK and progress.good

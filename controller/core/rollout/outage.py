@@ -1,0 +1,99 @@
+"""Signs that VMs are unhealthy because of their zone, or of something that they all depend on.
+
+VMs with a template that is not proven are no such sign: their template may be the cause.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.model.phase import Answer, Phase, classify
+from controller.core.records.progress import State
+from controller.core.rollout import edits, members
+from controller.core.safety.disruption_blockers import is_off_on_purpose
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+OUTAGE_PERCENT = 20
+_DOWN = frozenset({Phase.UNHEALTHY, Phase.FAILED, Phase.STOPPED})
+
+
+@once_per_context
+def failing_domains(context: PlanningContext) -> frozenset[str]:
+    """Return the zones or fault domains in which at least half of the VMs, and two, are down. Excluded ones do not count."""
+    down = context.domains(one for one in _down(context) if one.name not in _unproven(context))
+    if not down:
+        return frozenset()
+    every = context.domains(context.by_phase.staying)
+    failing = (name for name, count in down.items() if count > 1 and 2 * count >= every[name])
+    return frozenset(failing) - context.fleet.placement.excluded if len(every) > 1 else frozenset()
+
+
+def suspect_domain(context: PlanningContext) -> str | None:
+    """Return the domain that fails while the others do not; None if there is none."""
+    failing = failing_domains(context)
+    return next(iter(failing)) if len(failing) == 1 else None
+
+
+def suspect_words(context: PlanningContext, domain: str) -> str:
+    """Say that a domain fails, and what ends the wait."""
+    return (
+        f"at least half of the VMs in {context.topology.name(domain)} do not serve; "
+        "to give it up, add it to spec.placement.exclude"
+    )
+
+
+def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
+    """Whether more than a fifth of the VMs with a proven template are down, in a pool or in the fleet."""
+    unproven = _unproven(context)
+    down = {one.name for one in _down(context)} - unproven
+    groups = (members.staying(context, pool), context.by_phase.staying) if down else ()
+    for group in groups:
+        old = [one for one in group if one.name not in unproven]
+        if 100 * sum(one.name in down for one in old) > OUTAGE_PERCENT * len(old):
+            return True
+    return False
+
+
+@once_per_context
+def _down(context: PlanningContext) -> Sequence[Member]:
+    """Return the VMs that should serve and certainly do not."""
+    return [
+        one
+        for one in context.by_phase.staying
+        if context.health[one.name] is Answer.NO
+        and classify(one.instance, context.now) in _DOWN
+        and not is_off_on_purpose(context, one)
+    ]
+
+
+@once_per_context
+def _unproven(context: PlanningContext) -> frozenset[str]:
+    found: list[Member] = []
+    for pool in context.fleet.pools:
+        progress = edits.after_edits(context).get(pool.name)
+        if progress is None or progress.state in {State.IDLE, State.DONE}:
+            continue
+        good, present = members.good_version(context, progress), members.staying(context, pool)
+        if progress.good == progress.target:
+            found += (one for one in present if members.was_created(one, progress))
+        if good is None:
+            found += (one for one in present if members.is_updated(pool, one, progress.oldest))
+        else:
+            found += (one for one in present if members.is_outdated(good, one))
+    return frozenset(one.name for one in found)
+
+
+def last_seen(context: PlanningContext, member: Member, scope: str) -> datetime | None:
+    """Return when this process last saw an outage of the domain of a VM, or of ``scope``: ``fleet`` or ``pool NAME``."""
+    scopes = {scope, f"domain {context.topology.domain_of(member)}"}
+    return max(
+        (moment for where, moment in context.memory.outages if where in scopes), default=None
+    )

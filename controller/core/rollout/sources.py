@@ -1,0 +1,98 @@
+"""Which template new VMs get: that of the spec as far as the step of the rollout allows, otherwise the last proven one.
+
+This applies to all new VMs, also to those of a scale-out and to replacements of evicted ones.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import Source
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.protection import suspension, windows
+from controller.core.records import versions
+from controller.core.records.progress import State
+from controller.core.rollout import advance, failures, members, steps
+from controller.spec.values import Process
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Pool, Template
+
+
+def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str, Source]:
+    """Return what new VMs are created from, by pool name. ``leaving`` are VMs that are being replaced."""
+    progress = advance.advance(context)
+    pools = (pool for pool in context.fleet.pools if pool.name in progress)
+    return {pool.name: _source(context, pool, progress[pool.name], leaving) for pool in pools}
+
+
+def _source(
+    context: PlanningContext, pool: Pool, progress: Progress, leaving: Collection[str]
+) -> Source:
+    only_spec = Source(existing_version(context, pool.template, progress.image))
+    is_rollback = progress.state is State.ROLLED_BACK
+    allowed = 0 if is_rollback else _allowed(context, pool, progress, leaving)
+    if allowed is None:
+        return only_spec
+    good = members.good_version(context, progress)
+    if good is None:
+        if not is_rollback and not context.observed.versions_error:
+            return only_spec
+        return replace(only_spec, allowed=allowed, blocked=unknown_template(context))
+    if not is_rollback and failures.rollback_obstacle(context, progress):
+        return only_spec
+    return replace(
+        only_spec,
+        allowed=allowed,
+        earlier=good,
+        earlier_image_version=existing_version(context, good.template, progress.good_image),
+        is_rollback=is_rollback,
+    )
+
+
+def _allowed(
+    context: PlanningContext, pool: Pool, progress: Progress, leaving: Collection[str]
+) -> int | None:
+    """Return how many more VMs may get the template of the spec; None if all may."""
+    if progress.state is not State.ROLLING or progress.good == progress.target:
+        return None
+    if progress.has_failed:
+        return 0
+    # An empty pool is filled with the new template, or nearly all VMs would have to be replaced at once.
+    if not members.outdated(context, pool, progress):
+        return None
+    new = sum(one.name not in leaving for one in members.updated(context, pool, progress))
+    room = max(0, steps.allowed(context.fleet, pool, progress) - new)
+    if not _is_stopped(context, progress):
+        return room
+    # Only replacements that have begun are completed.
+    return min(room, sum(context.pools[name] is pool for name in leaving))
+
+
+def _is_stopped(context: PlanningContext, progress: Progress) -> bool:
+    wanted, now = context.fleet.update.windows, context.now
+    is_closed = wanted is not None and windows.next_slot(wanted, now, timedelta()) != now
+    return bool(is_closed or progress.pause or suspension.active(context.fleet, Process.DRIFT, now))
+
+
+def existing_version(context: PlanningContext, template: Template, version: str) -> str:
+    """Return the recorded version of an image, or an empty text for ``latest`` if that version no longer exists."""
+    if not version or not versions.is_floating(template):
+        return ""
+    is_missing = (
+        versions.image_key(versions.image_of(template, version)) in context.observed.missing_images
+    )
+    return "" if is_missing else version
+
+
+def unknown_template(context: PlanningContext) -> Blocked:
+    """Say that the last proven template is needed and unknown."""
+    error = context.observed.versions_error
+    why = f"cannot be read: {error}" if error else "is not stored here; undo the edit in the spec"
+    return Blocked(Prevented.TEMPLATE_UNKNOWN, f"the earlier template {why}")

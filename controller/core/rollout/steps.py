@@ -1,0 +1,185 @@
+"""The steps of a rollout: how many VMs may have the new template, and when the next step starts.
+
+After the steps of the spec comes one for all remaining VMs, with the bake time of the last.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model.hooks import HookCall, HookPhase
+from controller.core.model.phase import CREATION_TIMEOUT, Answer, Phase, classify
+from controller.core.records import hook_answers, values
+from controller.core.records.progress import State
+from controller.core.rollout import in_place, members
+from controller.core.safety import disruption_blockers
+from controller.spec.values import Share, UpdateStep
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Blocked
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Fleet, Pool
+
+_ALL = Share(100, is_percentage=True)
+_SPOT_TOLERANCE = 10
+"""One in ten Spot VMs may be missing when a bake time starts, or a large pool would never have all at once."""
+
+
+def present_step(fleet: Fleet, progress: Progress) -> UpdateStep | None:
+    """Return the step that a rollout is in; None if it has passed all, or has none."""
+    steps = fleet.update.steps
+    if progress.state is not State.ROLLING or progress.step > len(steps):
+        return None
+    if progress.step < len(steps):
+        return steps[progress.step]
+    return UpdateStep(_ALL, steps[-1].bake_minutes if steps else 0)
+
+
+def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
+    """Return how many VMs may have the new template in the present step."""
+    step = present_step(fleet, progress)
+    if step is None:
+        return pool.replicas
+    # An empty pool proves nothing, so at least one VM is needed.
+    return max(1, min(pool.replicas, step.members.rounded_up(pool.replicas)))
+
+
+def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
+    old = len(members.outdated(context, pool, progress))
+    kept = (
+        pool.replicas - _unknown(context, pool, progress) - allowed(context.fleet, pool, progress)
+    )
+    return max(0, old - max(0, kept))
+
+
+def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Count the VMs with an unknown template, which are neither changed nor count as new."""
+    known = (*members.outdated(context, pool, progress), *members.updated(context, pool, progress))
+    return len(members.staying(context, pool)) - len(known)
+
+
+def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
+    """Return the outdated VMs that a person has protected or switched off, with the reason."""
+    found: dict[str, Blocked] = {}
+    for one in members.outdated(context, pool, progress):
+        blocked = disruption_blockers.switched_off(context, one)
+        if blocked is None and not context.blockers.may_delete(one.name):
+            action = in_place.action_for(context, pool, progress, one)
+            blocked = disruption_blockers.protection(context, one, action)
+        if blocked and blocked.reason in disruption_blockers.LASTING:
+            found[one.name] = blocked
+    return found
+
+
+def is_held(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether most VMs are outdated and none of them can be changed, so that the others prove nothing yet."""
+    old = len(members.outdated(context, pool, progress))
+    new = len(members.updated(context, pool, progress))
+    return old > new and old == len(skipped(context, pool, progress))
+
+
+def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Start the next step if the VMs of the present one have served long enough, and end the rollout after the last."""
+    if not pool.replicas:
+        return replace(progress, serving_since=None)
+    new = [
+        one
+        for one in members.updated(context, pool, progress)
+        if context.health[one.name] is Answer.YES
+    ]
+    progress = _next_step(context, pool, _skip_proven(context, pool, progress, new), len(new))
+    old = len(members.outdated(context, pool, progress))
+    if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
+        return progress
+    return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False)
+
+
+def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
+    off = sum(
+        disruption_blockers.is_off_on_purpose(context, one)
+        for one in members.updated(context, pool, progress)
+        if context.health[one.name] is not Answer.YES
+    )
+    others = len(skipped(context, pool, progress)) + _unknown(context, pool, progress)
+    return max(1, min(allowed(context.fleet, pool, progress), pool.replicas - others) - off)
+
+
+def _skip_proven(
+    context: PlanningContext, pool: Pool, progress: Progress, new: Sequence[Member]
+) -> Progress:
+    """Skip steps whose VMs have served for long already, as after an edit was made a second time."""
+    while (step := present_step(context.fleet, progress)) and not step.gate:
+        long_ago = context.now - CREATION_TIMEOUT - timedelta(minutes=step.bake_minutes)
+        # The age of a VM that was updated in place says nothing about its template.
+        created = (one.instance.created_at for one in new if not progress.is_new)
+        proven = sum(moment is not None and moment < long_ago for moment in created)
+        if proven < _needed(context, pool, progress):
+            break
+        progress = next_step(context.fleet, pool, progress)
+    return progress
+
+
+def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: int) -> Progress:
+    if present_step(context.fleet, progress) is None:
+        return progress
+    needed, since = _needed(context, pool, progress), progress.serving_since
+    # If most of these VMs were lost, the others have not been tried long enough.
+    if 2 * new < needed or _has_unhealthy(context, pool, progress):
+        return replace(progress, serving_since=None)
+    if since is None and new < needed - (needed // _SPOT_TOLERANCE if pool.spot else 0):
+        return progress
+    since = values.not_later(since, context.now) or context.now.replace(second=0, microsecond=0)
+    progress = replace(progress, serving_since=since)
+    end, gate = baked_at(context.fleet, progress), gate_call(context, pool, progress)
+    answer = hook_answers.last_answer(context.memory, gate) if gate else None
+    has_agreed = hook_answers.is_done(answer) and hook_answers.is_current(answer, context.now)
+    if end is None or end > context.now or (gate and not has_agreed):
+        return progress
+    return next_step(context.fleet, pool, progress)
+
+
+def _has_unhealthy(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a VM that has served since the bake time began is unhealthy, so that the time starts again."""
+    since = progress.serving_since
+    return since is not None and any(
+        context.health[one.name] is not Answer.YES
+        and classify(one.instance, context.now) in {Phase.UNHEALTHY, Phase.DEGRADED, Phase.FAILED}
+        and members.is_new(one, progress)
+        and (one.instance.created_at or since) <= since
+        for one in members.updated(context, pool, progress)
+    )
+
+
+def next_step(fleet: Fleet, pool: Pool, progress: Progress) -> Progress:
+    """End the present step. The step for the remaining VMs is left out if none remain."""
+    was_all = allowed(fleet, pool, progress) >= pool.replicas
+    following = progress.step + 1
+    following += was_all and following == len(fleet.update.steps)
+    return replace(progress, step=following, serving_since=None)
+
+
+def baked_at(fleet: Fleet, progress: Progress) -> datetime | None:
+    """Return when the VMs of the present step will have served for long enough; None if they do not all serve yet."""
+    step = present_step(fleet, progress)
+    if step is None or progress.serving_since is None:
+        return None
+    return progress.serving_since + timedelta(minutes=step.bake_minutes)
+
+
+def gate_call(context: PlanningContext, pool: Pool, progress: Progress) -> HookCall | None:
+    """Return the call of the gate that the present step waits for; None if it has none, or its bake time is not over."""
+    step, end = present_step(context.fleet, progress), baked_at(context.fleet, progress)
+    if step is None or not step.gate or end is None or end > context.now or progress.pause:
+        return None
+    number = progress.step + 1
+    identity = f"{progress.key}-{progress.target}-{progress.first}-{number}"
+    return HookCall(step.gate, HookPhase.GATE, identity, pool=pool.name, step=number)

@@ -1,0 +1,54 @@
+"""How many VMs are replaced, drained or restarted at a time, for all reasons together.
+
+A percentage applies to each pool, a number to the whole fleet. A voting group changes one VM at a time.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from controller.spec.values import Fleet, Pool
+
+
+@dataclass(frozen=True, slots=True)
+class Budget:
+    """How many VMs a pool may have in addition, and how many may be missing.
+
+    ``is_strict``: the spec sets the second number, so no VM is deleted early to make room. ``total`` is how many are marked at a
+    time.
+    """
+
+    surge: int
+    missing: int
+    is_strict: bool
+    total: int
+
+
+def budget_of(fleet: Fleet, pool: Pool) -> Budget:
+    """Return the budget of a pool. At least one VM can be replaced."""
+    update = fleet.update
+    given = update.max_unavailable
+    missing = given.rounded_down(pool.replicas) if given else 0
+    surge = update.max_surge.rounded_up(pool.replicas)
+    return _limited(fleet, surge if missing else max(1, surge), missing)
+
+
+def fleet_budget(fleet: Fleet) -> Budget:
+    """Return the budget of all pools together."""
+    surge, given = fleet.update.max_surge, fleet.update.max_unavailable
+    pools = [budget_of(fleet, pool) for pool in fleet.pools]
+    is_number = surge.number > 0 and not surge.is_percentage
+    return _limited(
+        fleet,
+        surge.number if is_number else sum(one.surge for one in pools),
+        given.number if given and not given.is_percentage else sum(one.missing for one in pools),
+    )
+
+
+def _limited(fleet: Fleet, surge: int, missing: int) -> Budget:
+    is_strict = fleet.update.max_unavailable is not None
+    if fleet.quorum is None:
+        return Budget(surge, missing, is_strict, surge + missing)
+    return Budget(min(1, surge), min(1, missing), is_strict, 1)

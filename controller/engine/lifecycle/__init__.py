@@ -1,0 +1,1 @@
+"""What a pass reads and stores in addition for rollouts and drains."""

@@ -1,0 +1,169 @@
+"""Sends the requests for VMs that stay: changes in place, changes of load balancers, restarts and other operations.
+
+A restart is sent only after the scale set has recorded it, so that no process ever repeats it. The other requests can be repeated
+without harm, so they are recorded afterwards, or observed.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.model.observed import FailedRequest
+from controller.core.model.tags import LEAVING
+from controller.core.records import marks, memory_updates, values
+from controller.core.records.versions import known_templates
+from controller.core.safety.network_preflight import backend_pools_in
+from controller.engine.reconcile.outcome import (
+    PASS_ENDING_ERRORS,
+    Verb,
+    accepted,
+    not_sent,
+    refused,
+)
+from controller.engine.reconcile.scale_set_writes import write_settled
+from controller.spec.values import Action
+from providers.base import TagChange, TrafficChange, TrafficControl
+from providers.errors import Forbidden, Locked, OutcomeUnknown, ProviderError, Rejected
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.model.steps import Operate, Traffic
+    from controller.engine.reconcile.outcome import ExecutionContext, Progress
+
+_STOPPED = "not sent: the pass was stopped earlier"
+_NOT_RECORDED = "it waits until the scale set has recorded it"
+_REFUSALS = (Forbidden, Locked, Rejected)
+
+
+async def update_in_place(
+    work: ExecutionContext, progress: Progress
+) -> tuple[ExecutionContext, Progress]:
+    """Send the next request of each change in place. The returned plan has marks that count the accepted ones."""
+    counted: set[str] = set()
+    for step in (one for one in work.plan.operations if one.action is Action.UPDATE):
+        progress = await _send(work, progress, step)
+        if progress.outcomes[-1].accepted and not isinstance(step.request, TagChange):
+            counted.add(step.instance)
+    if not counted:
+        return work, progress
+    before = (
+        work.plan.leaving if work.plan.leaving is not None else values.read(work.observed, LEAVING)
+    )
+    leaving = marks.with_progress(
+        before, (one for one in work.observed.owned if one.name in counted)
+    )
+    return replace(work, plan=replace(work.plan, leaving=leaving)), progress
+
+
+async def operate_members(work: ExecutionContext, progress: Progress) -> Progress:
+    """Record the restarts and other operations of the plan on the scale set, then send them."""
+    steps = [one for one in work.plan.operations if one.action is not Action.UPDATE]
+    if not steps:
+        return progress
+    progress = await write_settled(work, progress)
+    written = values.joined(progress.scale_set.tags, LEAVING) if progress.scale_set else None
+    is_recorded = work.plan.leaving in {None, written}
+    for step in steps:
+        if is_recorded:
+            progress = await _send(work, progress, step)
+        else:
+            # The update may have arrived although it got no answer.
+            noted = _remember(work, progress, step.instance, step.action, None)
+            progress = noted.with_outcomes(not_sent(Verb.OPERATE, step.instance, _NOT_RECORDED))
+    return progress
+
+
+async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Progress:
+    name = step.instance
+    if progress.stopped:
+        noted = _remember(work, progress, name, step.action, None)
+        return noted.with_outcomes(not_sent(Verb.OPERATE, name, _STOPPED))
+    progress = replace(progress, memory=memory_updates.after_request(progress.memory, name, None))
+    try:
+        await work.provider.operate(work.fleet.ref, name, step.request)
+    except ProviderError as error:
+        if not isinstance(error, OutcomeUnknown):
+            progress = _remember(work, progress, name, step.action, error)
+        outcome = refused(Verb.OPERATE, name, error)
+        return (
+            progress.stopped_with(outcome)
+            if isinstance(error, PASS_ENDING_ERRORS)
+            else progress.with_failure(outcome)
+        )
+    return progress.with_outcomes(accepted(Verb.OPERATE, name, f"{name}: requested to {step.what}"))
+
+
+def _remember(
+    work: ExecutionContext,
+    progress: Progress,
+    subject: str,
+    action: Action,
+    error: ProviderError | None,
+) -> Progress:
+    """Remember that a request was certainly not carried out."""
+    now, is_refusal = work.clock.now, isinstance(error, _REFUSALS)
+    failure = FailedRequest(
+        subject,
+        action,
+        at=now,
+        until=now + memory_updates.retry_delay(action) if is_refusal else now,
+        detail=str(error or ""),
+        is_refusal=is_refusal,
+        is_forbidden=isinstance(error, Forbidden | Locked),
+    )
+    return replace(progress, memory=memory_updates.after_request(progress.memory, subject, failure))
+
+
+async def change_traffic(work: ExecutionContext, progress: Progress) -> Progress:
+    """Change each backend pool with one request for all its VMs."""
+    by_pool: dict[str, list[Traffic]] = {}
+    for step in work.plan.traffic:
+        for pool in step.backend_pools:
+            by_pool.setdefault(pool, []).append(step)
+    for pool, steps in by_pool.items():
+        if progress.stopped:
+            progress = progress.with_outcomes(
+                *(not_sent(Verb.TRAFFIC, one.instance, _STOPPED) for one in steps)
+            )
+        else:
+            progress = await _change_pool(work, progress, pool, steps)
+    return progress
+
+
+async def _change_pool(
+    work: ExecutionContext, progress: Progress, pool: str, steps: Sequence[Traffic]
+) -> Progress:
+    resources = {one.name: one.instance.resources for one in work.observed.owned}
+    templates = known_templates(work.fleet, work.observed)
+    written = (
+        one for template in templates for one in backend_pools_in(template) if one.lower() == pool
+    )
+    change = TrafficChange(
+        next(written, pool),
+        stop={one.instance: resources[one.instance] for one in steps if one.stops},
+        restore={one.instance: resources[one.instance] for one in steps if not one.stops},
+    )
+    try:
+        if isinstance(work.provider, TrafficControl):
+            await work.provider.change_traffic(work.fleet.ref, change)
+    except ProviderError as error:
+        noted = _remember(work, progress, pool, Action.DRAIN, error)
+        outcomes = [refused(Verb.TRAFFIC, one.instance, error) for one in steps]
+        return (
+            noted.stopped_with(*outcomes)
+            if isinstance(error, PASS_ENDING_ERRORS)
+            else noted.with_outcomes(*outcomes)
+        )
+    name = pool.rpartition("/")[2]
+    return progress.with_outcomes(
+        *(
+            accepted(
+                Verb.TRAFFIC,
+                one.instance,
+                f"{one.instance} gets {'no new connections' if one.stops else 'connections again'} from backend pool {name}",
+            )
+            for one in steps
+        )
+    )
