@@ -70,11 +70,11 @@ def test_replica_that_missed_an_edit_waits(has_crashed: bool) -> None:
 
 
 @pytest.mark.parametrize(("is_restored", "left"), [(True, 2), (False, 1)])
-def test_start_with_the_earlier_spec(is_restored: bool, left: int) -> None:
-    """A restored host, which has saved its spec before an edit, waits; for another new process the edit was undone."""
+def test_start_with_an_unrecorded_spec(is_restored: bool, left: int) -> None:
+    """A restored host, which has saved its spec before an edit, waits; a new process applies a spec that was never used."""
     provider = a_provider()
     saved_at = provider.region.clock.now if is_restored else None
-    run_for(provider, SHARED, 1, 2)
+    run_for(provider, SHARED, 3, 2)
 
     async def script(setup: DaemonSetup) -> None:
         spec = replace(accepted_spec(fleet_with(1)), in_force_since=saved_at)
