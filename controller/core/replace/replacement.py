@@ -139,8 +139,14 @@ class _Advancer:
             return None
         if context.serving[member.name] is not Answer.YES or self._left[pool.name] <= pool.replicas:
             return None
-        others = {one.name for one in members.outdated(context, pool, progress)} - self._leaving
-        if others - {member.name, *steps.skipped(context, pool, progress)} or not pool.replicas:
+        skipped = steps.skipped(context, pool, progress)
+        others = (
+            one.name for one in members.outdated(context, pool, progress) if one is not member
+        )
+        if (
+            any(name not in self._leaving and name not in skipped for name in others)
+            or not pool.replicas
+        ):
             return None
         return Blocked(
             Prevented.ROLLOUT_STEP, _LAST_OLD, until=steps.baked_at(context.fleet, progress)

@@ -189,7 +189,11 @@ def _spread_report(
     where = context.fleet.placement
     layout = Layout({}, context.topology.eligible, where.weights)
     # Without a reachable layout to compare with, the plan is compared with itself.
-    reachable = draft.reachable or after
+    gone = {one.name for one in draft.deleted}
+    outside = (
+        one for one in context.by_phase.outside if one.name not in gone and context.counts(one)
+    )
+    reachable = draft.reachable + context.domains(outside) if draft.reachable else after
     skews = [
         spread.skew(counts, layout, where.min_domains) for counts in (before, after, reachable)
     ]

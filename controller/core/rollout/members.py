@@ -75,7 +75,7 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
             return [one for one in members if is_updated(pool, one)]
         return [one for one in members if one.owned and is_outdated(wanted, one, progress.oldest)]
 
-    return context.cached((outdated, *_identity(pool, progress)), find)
+    return context.cached((outdated, *identity(pool, progress)), find)
 
 
 def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
@@ -85,7 +85,7 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
         wanted, members = wanted_version(context, pool, progress), staying(context, pool)
         return [one for one in members if wanted and is_updated(wanted, one, progress.oldest)]
 
-    return context.cached((updated, *_identity(pool, progress)), find)
+    return context.cached((updated, *identity(pool, progress)), find)
 
 
 def is_new(member: Member, progress: Progress) -> bool:
@@ -98,5 +98,6 @@ def was_created(member: Member, progress: Progress) -> bool:
     return (serial_of(member.name) or 0) >= progress.first
 
 
-def _identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
+def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
+    """Return what decides which VMs are outdated, as a key for cached results."""
     return pool.name, progress.oldest, progress.state is State.ROLLED_BACK and progress.good

@@ -68,6 +68,11 @@ def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 
 def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
     """Return the outdated VMs that a person has protected or switched off, with the reason."""
+    key = (skipped, *members.identity(pool, progress))
+    return context.cached(key, lambda: _skipped(context, pool, progress))
+
+
+def _skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
     found: dict[str, Blocked] = {}
     for one in members.outdated(context, pool, progress):
         blocked = disruption_blockers.switched_off(context, one)

@@ -15,7 +15,7 @@ from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
 from controller.core.plan import plan
 from controller.core.scale.batches import delete_batch
-from controller.spec.values import Fleet, Quorum, SizeChoice
+from controller.spec.values import Fleet, Placement, Quorum, SizeChoice
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import (
     D2AS,
@@ -197,3 +197,11 @@ def test_deleted_fleet_includes_removed_pools() -> None:
     made = plan(a_fleet(pools=(FRONT,), absent=True), observed(lost_pool()), Memory(), NOW)
     assert made.observed == 6
     assert made.approval is None
+
+
+def test_removed_pool_counts_for_reachable_skew() -> None:
+    """VMs of a removed pool that are kept are part of the most even spread, as of the actual one."""
+    members = (a_member(1, "1"), replace(a_member(2, "2"), pool="gone"))
+    fleet = a_fleet(pools=(a_pool(0),), placement=Placement(zones=("1", "2")))
+    made = plan(fleet, observed(members, locks=None), Memory(), NOW)
+    assert (made.spread.skew_after, made.spread.reachable_skew) == (0, 0)
