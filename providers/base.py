@@ -211,6 +211,7 @@ class Instance:
         image_version: The exact version of the image that it was created from; None if unknown.
         maintenance_until: Until when its owner may start a planned maintenance of its host; None if none is offered.
         is_patching: Whether updates of its guest are being installed.
+        identity_ids: ARM ids of its user-assigned identities; None if they were not read.
     """
 
     name: str
@@ -233,6 +234,7 @@ class Instance:
     image_version: str | None = None
     maintenance_until: datetime | None = None
     is_patching: bool = False
+    identity_ids: tuple[str, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)

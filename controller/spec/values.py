@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.spec.digest import comparable
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime, time, tzinfo
@@ -160,8 +162,8 @@ class Template:
     ``document`` has the ARM ``properties`` of a VM without size, priority and placement. ``{name}``
     and ``{computerName}`` in it are replaced when a VM is created. Two keys are not properties:
     ``extensions`` (child resources in installation order) and ``plan`` (next to ``properties`` in
-    the PUT request). ``fingerprint`` is ``v1:`` and a digest of the document, in which the letter
-    case of ARM ids does not matter. ``exact_fingerprint`` is the digest with the ids as written, which
+    the PUT request). ``fingerprint`` is ``v1:`` and a digest of the document, in which
+    spelling does not matter. ``exact_fingerprint`` is the digest of the document as written, which
     the first version stored. ``earlier_fingerprints`` are those that other earlier versions computed.
     """
 
@@ -171,6 +173,11 @@ class Template:
     identity_ids: tuple[str, ...] = ()
     exact_fingerprint: str = ""
     earlier_fingerprints: tuple[str, ...] = ()
+
+
+def without_spelling(part: Document) -> bytes:
+    """Return a text by which parts of template documents are compared, as their fingerprints would be."""
+    return comparable(part)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ Subclass ``LifecycleContract`` like ``ProviderContract``. The provider also need
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
 
 VM, OTHER = "web-000001", "web-000002"
 LONGEST_SECONDS = 300.0
+IDENTITY = "Microsoft.ManagedIdentity/userAssignedIdentities/web"
 AGENT = InstallExtension("agent", {"type": "Agent", "settings": {"level": "info"}})
 VERSIONED = [kind for kind in IMAGES if kind != "managed"]
 
@@ -144,6 +146,15 @@ class LifecycleContract:
         assert [one.maintenance_until for one in carry_out(cloud, operation)] == [end, None]
         with pytest.raises(Rejected, match="not eligible"):
             carry_out(cloud, PowerOperation.PERFORM_MAINTENANCE)
+
+    def test_identities_are_shown(self, cloud: Cloud) -> None:
+        """The list shows the user-assigned identities of an instance, and that another one has none."""
+        start(cloud, OTHER)
+        ids = (f"{cloud.ref.resource_group_id}/providers/{IDENTITY}",)
+        run(cloud.provider.create(cloud.ref, replace(a_request(VM), identity_ids=ids)))
+        cloud.advance(LONGEST_SECONDS)
+        found = list_instances(cloud)
+        assert (found[VM].identity_ids, found[OTHER].identity_ids) == (ids, ())
 
     def test_user_data_changes_in_place(self, cloud: Cloud) -> None:
         """User data is set and removed while the instance runs, and is never shown."""

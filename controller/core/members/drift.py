@@ -49,9 +49,13 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
         fields = _model(pool, member, compared)
         if member.instance.size.lower() not in sizes[pool.name]:
             fields = (_other_size(pool, member), *fields)
+        if pool.template.identity_ids:
+            fields = (*fields, *_missing_identities(pool, member))
         older = member.fingerprint is not None and not created_from(
             pool.template, member.fingerprint
         )
+        if member.template and member.template.fingerprint == pool.template.fingerprint:
+            older = False
         if older or fields:
             found.append(MemberDrift(member.name, member.fingerprint or "", fields))
     return tuple(found)
@@ -60,6 +64,17 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
 def _other_size(pool: Pool, member: Member) -> FieldDrift:
     wanted = " or ".join(choice.name for choice in pool.sizes)
     return FieldDrift("hardwareProfile.vmSize", wanted, member.instance.size)
+
+
+def _missing_identities(pool: Pool, member: Member) -> Iterator[FieldDrift]:
+    """Identities are not in the fingerprint. Additional ones are no drift, because Azure Policy assigns some."""
+    shown = member.instance.identity_ids
+    if shown is None:
+        return
+    present = {one.lower() for one in shown}
+    for one in pool.template.identity_ids:
+        if one.lower() not in present:
+            yield FieldDrift("identity.userAssignedIdentities", one, "not assigned")
 
 
 def _model(
@@ -101,6 +116,8 @@ def _compare_rows(path: str, wanted: Sequence[Json], found: Json) -> Iterator[Fi
     actual = list(found) if isinstance(found, Sequence) and not isinstance(found, str) else []
     if actual and len(actual) < len(wanted):
         yield FieldDrift(path, f"{len(wanted)} entries", f"{len(actual)} entries")
+    if path.endswith(".publicKeys"):
+        actual = _in_order_of(wanted, actual)
     for index, row in enumerate(wanted):
         key = _row_key(row)
         if key is None:
@@ -109,6 +126,18 @@ def _compare_rows(path: str, wanted: Sequence[Json], found: Json) -> Iterator[Fi
         else:
             match = next((one for one in actual if _row_key(one) == key), None)
             yield from _compare(f"{path}[{key[1]}]", row, match)
+
+
+def _in_order_of(wanted: Sequence[Json], actual: Sequence[Json]) -> list[Json]:
+    """Move each SSH key to its position in the template. Keys that the template lacks fill the gaps."""
+    shown = {_ssh_key(one): one for one in actual}
+    rows = [shown.pop(_ssh_key(one), None) for one in wanted]
+    others = iter(shown.values())
+    return [next(others, None) if one is None else one for one in rows]
+
+
+def _ssh_key(row: Json) -> str:
+    return _plain(row.get("keyData") if isinstance(row, Mapping) else row)
 
 
 def _row_key(row: Json) -> tuple[str, str] | None:

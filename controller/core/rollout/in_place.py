@@ -14,7 +14,7 @@ from controller.core.model.phase import Phase, classify
 from controller.core.model.tags import TEMPLATE, VALUE_LIMIT
 from controller.core.records import versions
 from controller.core.rollout import members
-from controller.spec.values import Action, ReplacePolicy
+from controller.spec.values import Action, ReplacePolicy, without_spelling
 from providers.base import InstallExtension, RemoveExtension, SetUserData, TagChange
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def _templates_of(context: PlanningContext, member: Member) -> list[Template]:
 def _fixed(template: Template) -> tuple[object, ...]:
     """Return the parts of a template that only a new VM can get."""
     document = {key: value for key, value in template.document.items() if key not in _IN_PLACE}
-    return document, template.os, template.identity_ids
+    return without_spelling(document), template.os, {one.lower() for one in template.identity_ids}
 
 
 def _changing_to(member: Member, wanted: Template) -> str:
@@ -93,7 +93,10 @@ def next_request(context: PlanningContext, member: Member, wanted: Template, sen
 
 
 def _differences(had: Sequence[Template], wanted: Template) -> Iterator[Request]:
-    before = [{name.lower(): one for name, one in extensions_in(template)} for template in had]
+    before = [
+        {name.lower(): without_spelling(one) for name, one in extensions_in(template)}
+        for template in had
+    ]
     after = {name.lower() for name, _ in extensions_in(wanted)}
     for name in dict.fromkeys(name for template in had for name, _ in extensions_in(template)):
         if name.lower() not in after:
@@ -103,5 +106,5 @@ def _differences(had: Sequence[Template], wanted: Template) -> Iterator[Request]
     if any(one.document.get("userData") != user_data for one in had):
         yield Request("set the user data", SetUserData(str(user_data or "")))
     for name, properties in extensions_in(wanted):
-        if any(one.get(name.lower()) != properties for one in before):
+        if any(one.get(name.lower()) != without_spelling(properties) for one in before):
             yield Request(f"install extension {name}", InstallExtension(name, properties))

@@ -32,6 +32,8 @@ def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) ->
         return True
     if created_from(template, member.fingerprint):
         return False
+    if member.template and member.template.fingerprint == template.fingerprint:
+        return False  # An earlier version of Evenkeel created it from another spelling.
     known = {
         one.partition(":")[0] for one in (template.fingerprint, *template.earlier_fingerprints)
     }

@@ -100,6 +100,12 @@ class VmProperties(Model, frozen=True, gc=False, rename="camel"):
     instance_view: InstanceView | None = None
 
 
+class VmIdentity(msgspec.Struct, frozen=True, gc=False, rename="camel"):
+    """``identity`` of a VM. The keys are ARM ids."""
+
+    user_assigned_identities: dict[str, msgspec.Raw] | None = None
+
+
 class Vm(msgspec.Struct, frozen=True, gc=False):
     """A VM. Azure may change the case of ``id``."""
 
@@ -110,6 +116,7 @@ class Vm(msgspec.Struct, frozen=True, gc=False):
     tags: dict[str, str] | None = None
     etag: str | None = None
     resources: list[ExtensionRow] | None = None
+    identity: VmIdentity | None = None
 
     @property
     def has_model(self) -> bool:
@@ -205,7 +212,14 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
         image_version=image_version_of(model),
         maintenance_until=_maintenance_until(view.maintenance_redeploy_status),
         is_patching=_is_patching(view.patch_status),
+        identity_ids=_identity_ids(vm),
     )
+
+
+def _identity_ids(vm: Vm) -> tuple[str, ...] | None:
+    if vm.identity is None:
+        return () if vm.has_model else None
+    return tuple(vm.identity.user_assigned_identities or ())
 
 
 def _maintenance_until(status: MaintenanceStatus | None) -> datetime | None:

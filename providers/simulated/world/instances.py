@@ -173,6 +173,7 @@ def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> In
         image_version=record.image_version,
         maintenance_until=None if offer is None else clock.at(offer.at + offer.duration),
         is_patching=record.life.phase is Phase.PATCHING,
+        identity_ids=record.identity_ids,
     )
 
 

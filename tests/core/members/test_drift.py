@@ -40,6 +40,10 @@ def drift(wanted: dict[str, Any], found: dict[str, Any] | None) -> list[tuple[st
         ({"name": "{name}-nic"}, {"name": "web-000001-nic"}),
         ({"rows": [{"lun": 0, "size": 4}]}, {"rows": [{"lun": 1}, {"lun": 0, "size": 4}]}),
         ({"rows": [{"lun": 0, "size": 4}]}, {"rows": [{"lun": 1, "size": 8}]}),
+        (
+            {"ssh": {"publicKeys": [{"keyData": "ssh-rsa A"}, {"keyData": "ssh-rsa B"}]}},
+            {"ssh": {"publicKeys": [{"keyData": "ssh-rsa B ops"}, {"keyData": "ssh-rsa A"}]}},
+        ),
         ({"rows": []}, {"rows": [1]}),
         ({"rows": [1, 2]}, {"rows": [1, 2, 3]}),
         ({"rows": [1]}, {}),
@@ -55,6 +59,11 @@ def test_no_drift(wanted: dict[str, Any], found: dict[str, Any] | None) -> None:
     ("wanted", "found", "fields"),
     [
         ({"a": 1}, {"a": 2}, [("a", "1", "2")]),
+        (
+            {"ssh": {"publicKeys": [{"keyData": "ssh-rsa A"}, {"keyData": "ssh-rsa B"}]}},
+            {"ssh": {"publicKeys": [{"keyData": "ssh-rsa B"}, {"keyData": "ssh-rsa C"}]}},
+            [("ssh.publicKeys[0].keyData", "ssh-rsa A", "ssh-rsa C")],
+        ),
         ({"a": {"b": "x"}}, {"a": {"b": "y"}}, [("a.b", "x", "y")]),
         ({"a": True}, {"a": False}, [("a", "True", "False")]),
         (
@@ -160,3 +169,14 @@ def test_deleted_vms_are_not_compared() -> None:
         ),
     ]
     assert plan(a_fleet(1), observed(rows), Memory(), NOW).drift == ()
+
+
+@pytest.mark.parametrize(
+    ("shown", "differs"),
+    [(None, False), (("/ID", "/of-a-policy"), False), ((), True), (("/earlier",), True)],
+)
+def test_identities(shown: tuple[str, ...] | None, differs: bool) -> None:
+    """A VM that is known to lack an identity of the template differs from it; one with more identities does not."""
+    fleet = a_fleet(pools=(a_pool(1, template=replace(TEMPLATE, identity_ids=("/id",))),))
+    made = plan(fleet, observed([a_member(identity_ids=shown)]), Memory(), NOW)
+    assert [row.wanted for one in made.drift for row in one.fields] == ["/id"] * differs
