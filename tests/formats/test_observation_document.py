@@ -67,6 +67,10 @@ def full_observation() -> Observed:
         ),
         failure=Failure("AllocationFailed", "no room", NOW),
         protected=True,
+        identity_ids=("/identity",),
+        image_version="1.2.3",
+        maintenance_until=NOW + timedelta(days=3),
+        is_patching=True,
         document={"osProfile": {"computerName": "web-4"}, "numbers": [1, 2.5, None, True]},
     )
     unlisted = replace(a_member(5, None, created_at=None, fault_domain=2), listed=False)

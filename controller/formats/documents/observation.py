@@ -198,6 +198,10 @@ def _instance_entry(member: Member) -> dict[str, Json]:
         "extensions": None
         if found.extensions is None
         else [_extension_entry(extension) for extension in found.extensions],
+        "identities": None if found.identity_ids is None else list(found.identity_ids),
+        "imageVersion": found.image_version,
+        "maintenanceUntil": time_text(found.maintenance_until) if found.maintenance_until else None,
+        "patching": found.is_patching or None,
         "document": _without_secrets(found.document) if found.document else None,
     }
     always = ("zone", "faultDomain")

@@ -117,6 +117,10 @@ class InstanceShape(Shape):
     failure: FailureShape | None = None
     extensions: tuple[ExtensionShape, ...] | None = None
     document: dict[str, JsonValue] | None = None
+    identities: tuple[str, ...] | None = None
+    image_version: str | None = None
+    maintenance_until: Moment | None = None
+    patching: bool = False
 
     def value(self) -> Instance:
         """Return the controller's value."""
@@ -135,6 +139,10 @@ class InstanceShape(Shape):
             failure=self.failure.value() if self.failure else None,
             protected=self.protected,
             document=self.document,
+            identity_ids=self.identities,
+            image_version=self.image_version,
+            maintenance_until=self.maintenance_until,
+            is_patching=self.patching,
             extensions=None
             if self.extensions is None
             else tuple(extension.value() for extension in self.extensions),
