@@ -91,6 +91,7 @@ def test_vm_becomes_an_instance() -> None:
             ),
             document={"storageProfile": {"osDisk": {"managedDisk": {}}}},
             extensions=(),
+            identity_ids=(),
         ),
     )
 
