@@ -217,6 +217,7 @@ def _update(update: Update) -> values.Update:
         expire_after_days=update.expire_after_days,
         per_hour=update.per_hour,
         replace=values.ReplacePolicy(update.replace),
+        discards_data_disks=update.data_disks == "Discard",
     )
 
 

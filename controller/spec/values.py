@@ -336,6 +336,7 @@ class Update:
     expire_after_days: int | None = None
     per_hour: int | None = None
     replace: ReplacePolicy = ReplacePolicy.WHERE_NEEDED
+    discards_data_disks: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,10 +13,10 @@ from controller.cli.inspect.observe_fleets import print_errors
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.inspect.pass_results import exit_code
 from controller.cli.terminal.exit_codes import CommandError, Exit
-from controller.core.cleanup.delete_options import data_disks_deleted_with
 from controller.core.later_steps import with_later_steps
 from controller.core.model.tags import LEAVING, VALUE_LIMIT
 from controller.core.plan import plan
+from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.records import marks
 from controller.engine.reconcile.reconciler import run_pass
 from controller.formats.views.phrases import counted

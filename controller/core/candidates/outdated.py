@@ -69,7 +69,10 @@ def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[Candidate]:
     old = members.outdated(context, pool, progress)
-    may_begin = _within_step(context, pool, progress, old)
+    may_begin, skipped = (
+        _within_step(context, pool, progress, old),
+        steps.skipped(context, pool, progress),
+    )
     is_rollback = progress.state is State.ROLLED_BACK
     why = "its template was rolled back" if is_rollback else "its template or size is outdated"
     common = _obstacle(context, pool, progress)
@@ -83,7 +86,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         if common:
             found = found.hindered(common[0], common[1], needs_person=common[2])
         if member.name not in may_begin and not common:
-            found = found.hindered(_NEXT_STEP, Effect.HALTS)
+            is_last = skipped.get(member.name) is steps.AFTER_THE_OTHERS
+            found = found.hindered(steps.AFTER_THE_OTHERS if is_last else _NEXT_STEP, Effect.HALTS)
         yield found
 
 
@@ -96,7 +100,7 @@ def _within_step(
         steps.skipped(context, pool, progress),
     )
     if count >= len(old):
-        return {one.name for one in old}
+        return {one.name for one in old if one.name not in skipped}
     changing = {
         name
         for name, mark in present_marks(context).items()

@@ -80,13 +80,44 @@ def _continued(
     pool = context.pools[every[0].name]
     lacking = pool.replicas - len(members.staying(context, pool)) + len(every)
     cells = _trial(context, pool, every) if lacking > 0 else []
+    earlier: list[Member] = []
     for member, reason in marked:
         if lacking > 0 and member.name not in succeeded:
             cell = next((one for one in cells if _suits(context, member, reason, one)), None)
             if cell is None:
                 continue
             cells.remove(cell)
+        elif not _is_surplus(context, member, reason, earlier):
+            continue
+        earlier.append(member)
         yield _candidate(context, member, reason)
+
+
+def _is_surplus(
+    context: PlanningContext, member: Member, reason: Reason, earlier: Sequence[Member]
+) -> bool:
+    """Whether it is still better to delete a marked VM than its substitute, after the ``earlier`` ones. The spec may have changed."""
+    pool = context.pools[member.name]
+    present = [one for one in members.staying(context, pool) if one not in earlier]
+    if reason is Reason.SPOT_RETURN:
+        regular = sum(one.instance.priority is Priority.REGULAR for one in present)
+        is_wanted = context.fleet.rebalance is not None and context.fleet.rebalance.return_to_spot
+        return is_wanted and regular > spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR]
+    substitute = next(
+        (one for one in present if one.instance.tags.get(REPLACES) == member.name), None
+    )
+    if substitute is None or _is_outside(context, member):
+        return True
+    if _is_outside(context, substitute):
+        return False
+    own, every = (
+        context.domains(present),
+        context.domains(context.by_phase.staying) - context.domains(earlier),
+    )
+    old, new = context.domains([member]), context.domains([substitute])
+    return _unevenness(context, own - old, every - old) < _unevenness(
+        context, own - new, every - new
+    )
 
 
 def _new(context: PlanningContext, pool: Pool) -> Sequence[Candidate]:
@@ -276,7 +307,7 @@ def _lacking_regular(context: PlanningContext, pool: Pool) -> int:
 def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
     """Whether a new VM in a cell is what the reason of a mark requires."""
     if reason is Reason.SPOT_RETURN:
-        return cell.priority is Priority.SPOT
+        return cell.priority is Priority.SPOT and _is_surplus(context, member, reason, ())
     if _is_outside(context, member):
         return True
     own, domain = (

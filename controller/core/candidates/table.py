@@ -6,7 +6,14 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.candidates import maintenance, outdated, rebalance, repair, requests
+from controller.core.candidates import (
+    maintenance,
+    operations,
+    outdated,
+    rebalance,
+    repair,
+    requests,
+)
 from controller.core.candidates.candidate import Candidate, Effect, present_marks
 from controller.core.context.planning_context import once_per_context
 from controller.core.model.phase import Answer
@@ -38,7 +45,7 @@ CAUSES = (
     Cause(Reason.STOPPED, repair.find_stopped, Process.REPAIR),
     Cause(Reason.FAILED, outdated.find_failed, Process.DRIFT),
     Cause(Reason.MAINTENANCE, maintenance.find_maintenance, Process.MAINTENANCE),
-    Cause(Reason.OPERATION, maintenance.find_operations, Process.MAINTENANCE),
+    Cause(Reason.OPERATION, operations.find_operations, Process.MAINTENANCE),
     Cause(Reason.DRIFTED, outdated.find_outdated, Process.DRIFT),
     Cause(Reason.EXPIRED, outdated.find_expired, Process.DRIFT),
     Cause(Reason.MISPLACED, rebalance.find_misplaced, Process.REBALANCE),
@@ -77,20 +84,19 @@ def _rank(context: PlanningContext, one: Candidate) -> int:
     is_broken = one.reason is Reason.FAILED or (
         one.reason is Reason.DRIFTED and context.health[one.member.name] is Answer.NO
     )
-    is_restarting = (
-        has_begun and mark is not None and mark.is_in_progress(one.member.instance, context.now)
+    # If an operation has broken a VM, its mark is what stops the operation, so repair leaves it alone.
+    is_requested = (
+        has_begun and mark is not None and mark.acted_at is not None and one.reason not in _REPAIRS
     )
-    is_queued = one.reason is Reason.OPERATION and (
-        one.member.name in maintenance.queue_operations(context).marks
-        or (mark and mark.reason is one.reason)
+    is_unfinished = is_requested and (
+        one.reason in _ON_ALL_VMS or (is_possible and one.effect is Effect.NONE)
     )
     criteria = (
         one.reason is Reason.ASKED,
-        is_possible and is_restarting and one.reason not in _REPAIRS and one.effect is Effect.NONE,
+        is_unfinished and not one.serves_again,
         is_possible and is_broken,
         is_possible and one.reason in _REPAIRS,
         is_possible and has_begun,
-        is_queued,
         is_possible,
         mark is not None and mark.reason is one.reason,
         one.reason in {Reason.UNHEALTHY, Reason.DRIFTED},

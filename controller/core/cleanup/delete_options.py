@@ -10,7 +10,7 @@ from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet, Template
-    from providers.base import Document, Instance, OrphanedResource
+    from providers.base import Document, OrphanedResource
 
 _PUBLIC_IP = "publicIPAddressConfiguration"
 
@@ -25,15 +25,6 @@ def is_retained(fleet: Fleet, resource: OrphanedResource) -> bool:
         template = _template_of(fleet, resource)
         return template is not None and _keeps(_disks(template, resource))
     return any(_keeps(_network_entries(pool.template, resource.kind)) for pool in fleet.pools)
-
-
-def data_disks_deleted_with(instance: Instance) -> tuple[str, ...] | None:
-    """Return the names of the data disks that Azure deletes together with a VM; None if its disks are unknown."""
-    if instance.document is None:
-        return None
-    disks = mappings_in(mapping_in(instance.document, "storageProfile"), "dataDisks")
-    deleted = (disk for disk in disks if disk.get("deleteOption") == "Delete")
-    return tuple(str(disk.get("name") or f"LUN {disk.get('lun')}") for disk in deleted)
 
 
 def _keeps(entries: list[Document]) -> bool:

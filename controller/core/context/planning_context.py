@@ -84,6 +84,7 @@ class Source:
         earlier_image_version: As ``image_version``, for these.
         blocked: Why the others cannot be created, if ``earlier`` is unknown.
         is_rollback: All VMs should have ``earlier``.
+        outdated: The VMs that the rollout replaces.
     """
 
     image_version: str = ""
@@ -92,6 +93,7 @@ class Source:
     earlier_image_version: str = ""
     blocked: Blocked | None = None
     is_rollback: bool = False
+    outdated: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

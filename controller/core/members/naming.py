@@ -40,16 +40,28 @@ def add_creations(
             for member in (*deleted, *context.remains)
             if context.pools[member.name] is pool and member.name in failed
         ]
-        replaced += _without_successor(context, pool)
-        for choice in choices.choices:
+        marked = _without_successor(context, pool)
+        # The last ones are the substitutes. Only their tag tells a later scale-in which VMs are surplus.
+        lost = len(choices.choices) - min(len(marked), _lacking_substitutes(context, pool))
+        for number, choice in enumerate(choices.choices):
             name, retry = next(names)
-            match = _replaced_by(choice, replaced)
+            match = _replaced_by(choice, (replaced or marked) if number < lost else marked)
             steps.append(_create(context, pool, choice, (name, retry), match))
+
+
+def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
+    """Return how many more VMs of a pool are being replaced than were created in place of one that still exists."""
+    if not context.replacing:
+        return 0
+    members = context.members_of(pool, context.by_phase.staying)
+    names = {member.name for member in members}
+    substitutes = sum(member.instance.tags.get(REPLACES) in names for member in members)
+    return max(0, len(names & context.replacing.keys()) - substitutes)
 
 
 def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
     """Return the VMs that are being replaced and for which no other was created yet."""
-    replaced = {member.instance.tags.get(REPLACES) for member in context.by_phase.live}
+    replaced = {member.instance.tags.get(REPLACES) for member in context.by_phase.staying}
     return [
         member
         for member in context.members_of(pool, context.by_phase.staying)

@@ -106,6 +106,7 @@ class Prevented(StrEnum):
     IN_PROGRESS = "InProgress"
     REFUSED = "RequestRefused"
     REPAIR_FAILED = "RepairFailed"
+    DATA_DISKS = "DataDisks"
 
 
 @dataclass(frozen=True, slots=True)

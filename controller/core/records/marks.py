@@ -1,8 +1,8 @@
 """The VMs to replace, drain or restart, as recorded in a tag of the scale set: ``41a 57A db1:a 58u/r@hu2x1+hu2x3``.
 
 Each entry has the serial number of a VM, or its name if it has none, and the letter of the reason. A capital letter is a
-request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``!`` if a
-person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
+request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
+first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -64,7 +64,7 @@ _LETTERS = {value: letter for letter, value in (*_REASONS.items(), *_ACTIONS.ite
 _ENTRY = re.compile(
     r"(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
     r"(?:/(?P<action>[a-z])(?P<sent>\d{0,2}))?"
-    rf"(?:@(?P<drained>{values.TIME})(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{values.TIME}))?"
+    rf"(?:@(?P<drained>{values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{values.TIME}))?"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -81,6 +81,7 @@ class Mark:
         action: What is done.
         sent: How many requests of a change in place were accepted.
         drained_at: When its drain began.
+        is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
         stays_drained: A person drained it before the action was requested, so it stays drained afterwards.
         restoring: Its drain is being undone.
         acted_at: When the action was requested. It is written before the request, which is therefore never repeated.
@@ -93,6 +94,7 @@ class Mark:
     action: Action = Action.REPLACE
     sent: int = 0
     drained_at: datetime | None = None
+    is_provisional: bool = False
     stays_drained: bool = False
     restoring: bool = False
     acted_at: datetime | None = None
@@ -109,6 +111,7 @@ class Mark:
             letter.upper() if self.waits else letter,
             f"/{action}{self.sent or ''}" if action else "",
             f"@{values.format_time(self.drained_at)}" if self.drained_at else "-" * self.restoring,
+            "~" * (self.is_provisional and self.drained_at is not None),
             "!" * self.stays_drained,
             f"+{values.format_time(self.acted_at)}" if self.acted_at else "",
         )
@@ -124,6 +127,14 @@ class Mark:
         """Whether a person has asked that the VM is switched off or drained, and stays so."""
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
         return self.reason is Reason.ASKED and is_lasting
+
+    def draining(self, now: datetime) -> Mark:
+        """Return the mark with which a drain begins, unless one has begun."""
+        if self.drained_at is not None:
+            return self
+        return replace(
+            self, drained_at=values.next_minute(now), is_provisional=True, restoring=False
+        )
 
     def undrained(self) -> Mark:
         """Return the mark with which a drain is undone, if one has begun."""
@@ -175,6 +186,7 @@ def _mark(key: str, entry: re.Match[str]) -> Mark:
         action=action,
         sent=int(entry["sent"] or 0),
         drained_at=values.parse_time(entry["drained"]),
+        is_provisional=bool(entry["provisional"]),
         stays_drained=bool(entry["stays"]),
         restoring=bool(entry["restoring"]),
         acted_at=values.parse_time(entry["acted"]),
@@ -247,6 +259,7 @@ def request(
             waits=before.waits or not continues or before.reason is Reason.SCALE_IN,
             action=action,
             drained_at=before.drained_at,
+            is_provisional=before.is_provisional,
             stays_drained=(was_drained or before.stays_drained) and action is not Action.DRAIN,
             restoring=before.restoring,
         )

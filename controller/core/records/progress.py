@@ -34,6 +34,8 @@ _FIELDS = {
     "s": values.TIME,
     "f": r"\d{1,8}",
     "o": r"\d{1,8}",
+    "b": r"\d{1,8}",
+    "e": r"\d{1,8}",
     "x": r"\d{1,6}(?:,\d{1,8})*",
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
@@ -82,11 +84,13 @@ class Progress:
         serving_since: Since when the VMs of the step have served.
         first: The first serial number that was given out after the rollout, or the rollback, began.
         oldest: VMs with a lower serial number are outdated, whatever their template is.
+        before: VMs with a lower number may have a template that was only reported. A rollback leaves these alone.
+        edit: Counts the edits of the fleet. Pools that were edited together have the same number.
         failed: How many new VMs have failed.
         counted: The serial numbers of the latest of them, so that none is counted twice.
         image: The version of the image of ``target``, if its template says ``latest``.
         good_image: The same for ``good``.
-        is_new: No VM had the template of ``target`` when the rollout began.
+        is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
     """
 
@@ -105,6 +109,8 @@ class Progress:
     good_image: str = ""
     is_new: bool = False
     is_undone: bool = False
+    before: int = 0
+    edit: int = 0
 
     @property
     def text(self) -> str:
@@ -116,6 +122,8 @@ class Progress:
             "s": self.serving_since and values.format_time(self.serving_since),
             "f": self.first,
             "o": self.oldest,
+            "b": self.before,
+            "e": self.edit,
             "x": ",".join(map(str, failures)),
             "v": self.image,
             "w": self.good_image,
@@ -123,6 +131,20 @@ class Progress:
         more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
         flags = ";n" * self.is_new + ";u" * self.is_undone
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
+
+    @property
+    def changes_image(self) -> bool:
+        """Whether only the version of the image differs from the proven one, as after a restart with ``latest``."""
+        return (
+            self.good == self.target
+            and "" not in {self.image, self.good_image}
+            and self.image != self.good_image
+        )
+
+    @property
+    def has_earlier(self) -> bool:
+        """Whether there is something to return to."""
+        return self.good not in {"", self.target} or self.changes_image
 
     @property
     def has_failed(self) -> bool:
@@ -165,6 +187,8 @@ def _progress(entry: re.Match[str]) -> Progress:
         serving_since=values.parse_time(more.get("s")),
         first=int(more.get("f", 0)),
         oldest=int(more.get("o", 0)),
+        before=int(more.get("b", 0)),
+        edit=int(more.get("e", 0)),
         failed=failed,
         counted=tuple(counted),
         image=more.get("v", ""),

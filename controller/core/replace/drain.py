@@ -6,13 +6,13 @@ connections get the whole timeout. Each step is observed again in each pass, so 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.phase import Answer, Phase, classify
-from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Traffic
 from controller.core.records import hook_answers, values
 from controller.core.records.memory_updates import failure_of
@@ -23,13 +23,15 @@ from providers.base import PowerState
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from controller.core.candidates.candidate import Candidate
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.reasons import Reason
     from controller.core.records.marks import Mark
 
 _OFF = frozenset({PowerState.STOPPED, PowerState.DEALLOCATED})
 _ONLY_TRAFFIC = Drain(timeout_minutes=0)
+_LATE = timedelta(minutes=1)
+_OF_BROKEN_VMS = frozenset({Reason.UNHEALTHY, Reason.FAILED})
 _BEGINS = "the drain begins"
 
 
@@ -40,11 +42,6 @@ class DrainState:
     waits: Blocked | None = None
     step: Traffic | None = None
     calls: tuple[HookCall, ...] = ()
-
-    @property
-    def is_stuck(self) -> bool:
-        """Whether it does not end without a person."""
-        return self.waits is not None and self.waits.reason is Prevented.DRAIN_STUCK
 
 
 BEGINNING = DrainState(Blocked(Prevented.DRAINING, _BEGINS))
@@ -79,38 +76,58 @@ def _is_off(context: PlanningContext, member: Member) -> bool:
     )
 
 
-def draining(
-    context: PlanningContext, member: Member, mark: Mark, reason: Reason, why: str
-) -> DrainState:
-    """Return how far the drain of a VM is, whose mark has its start."""
-    drain, started = context.fleet.drain or _ONLY_TRAFFIC, mark.drained_at or context.now
+def draining(context: PlanningContext, one: Candidate, mark: Mark) -> tuple[Mark, DrainState]:
+    """Return the new mark of a VM whose drain is recorded, and how far the drain is.
+
+    Its time runs from when connections are stopped and the hooks are called, however late that pass comes.
+    """
+    member = one.member
     if _is_off(context, member):
-        return DrainState()
-    deadline = started + timedelta(minutes=drain.timeout_minutes)
+        return replace(mark, is_provisional=False), DrainState()
+    if mark.is_provisional and context.now > (mark.drained_at or context.now) + _LATE:
+        mark = replace(mark, drained_at=values.next_minute(context.now))
     pools = _pools(context, member, enabled=False)
-    if pools.to_change or pools.unread:
-        step = (
-            Traffic(member.name, pools.to_change, stops=True, reason=reason, why=why)
-            if pools.to_change
-            else None
+    if pools.to_change:
+        step = Traffic(member.name, pools.to_change, stops=True, reason=one.reason, why=one.why)
+        return mark, DrainState(
+            Blocked(Prevented.DRAINING, "new connections are being stopped"), step
         )
-        words = pools.unread or "new connections are being stopped"
-        return DrainState(Blocked(Prevented.DRAINING, words), step)
-    identity = f"{member.name}-{values.format_time(started)}"
-    calls = tuple(
-        _call(context, member, hook, HookPhase.DRAIN, identity, deadline) for hook in drain.hooks
+    if pools.unread:
+        return mark, DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    state = _after_traffic(context, one, mark, pools)
+    is_known = all(hook_answers.last_answer(context.memory, call) for call in state.calls)
+    return replace(mark, is_provisional=False) if is_known else mark, state
+
+
+def _after_traffic(
+    context: PlanningContext, one: Candidate, mark: Mark, pools: _Pools
+) -> DrainState:
+    drain, started, member = (
+        context.fleet.drain or _ONLY_TRAFFIC,
+        mark.drained_at or context.now,
+        one.member,
     )
-    # A VM that does not serve has no connections to wait for, and its hooks may never be done.
-    is_unhealthy = context.health[member.name] is Answer.NO
-    is_over = is_unhealthy or (context.now >= deadline and not drain.waits)
-    if calls:
+    deadline = started + timedelta(minutes=drain.timeout_minutes)
+    # A VM that did not serve before has nothing to wait for. One that fails its probe since may do so because of a hook.
+    is_down = context.health[member.name] is Answer.NO
+    was_down = one.reason in _OF_BROKEN_VMS or (
+        is_down and context.since(member) <= started - _LATE
+    )
+    is_over = was_down or (context.now >= deadline and not drain.waits)
+    if drain.hooks:
+        identity = f"{member.name}-{values.format_time(started)}"
+        calls = tuple(
+            _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
+            for hook in drain.hooks
+        )
         return _by_hooks(context, mark, calls, deadline, is_over=is_over)
     if is_over or not pools.has_any:
         return DrainState()
     if context.now < deadline:
         words = pools.refused or "existing connections get time to end"
         return DrainState(Blocked(Prevented.DRAINING, words, until=deadline))
-    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if pools.refused else None)
+    is_stuck = pools.refused and not is_down
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_stuck else None)
 
 
 def _by_hooks(
@@ -130,7 +147,11 @@ def _by_hooks(
         if answer and answer.result is HookResult.UNDEFINED:
             return DrainState(Blocked(Prevented.DRAIN_STUCK, words), calls=calls)
         is_done = hook_answers.is_done(answer)
-        if hook_answers.is_current(answer, context.now) and (is_over or is_done):
+        is_dead = context.now >= deadline and context.health[call.member] is Answer.NO
+        is_excused = is_over or (
+            is_dead and answer is not None and answer.result is HookResult.FAILED
+        )
+        if hook_answers.is_current(answer, context.now) and (is_excused or is_done):
             continue
         if context.now >= deadline and answer and not (is_over or answer.result is HookResult.DONE):
             return DrainState(

@@ -14,6 +14,7 @@ from controller.core.model.phase import Answer, Phase, classify, depends_on_unkn
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.model.topology import REGION
+from controller.core.records.marks import without_traffic
 from controller.core.replace import marking
 from controller.core.rollout.failures import grace_period
 from controller.core.safety import disruption_blockers, limits
@@ -26,6 +27,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from controller.core.candidates.candidate import Candidate
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -85,7 +87,11 @@ class Floor:
             stays = work.mark.action is not Action.REPLACE or self._context.fleet.drain is not None
             size = max(self._voters.desired, self._voters.left * stays)
             found = replace(self._voters, changing="", desired=size).blocker(member)
-        return Blocked(found.reason, found.detail) if found else None
+        if found is None or work.mark.action is Action.REPLACE:
+            return Blocked(found.reason, found.detail) if found else None
+        return Blocked(
+            found.reason, found.detail.replace("one is deleted", "one is taken out of service")
+        )
 
     def other_work(self, work: Work) -> Blocked | None:
         """Return that another voter, or a VM in another zone, comes first; None if none does."""
@@ -187,10 +193,12 @@ def _stuck(
 
 def _is_stuck(context: PlanningContext, member: Member) -> bool:
     candidate = find_candidates(context).get(member.name)
-    if candidate and candidate.effect < Effect.FORBIDS and not candidate.needs_person:
-        is_next = candidate.effect is Effect.NONE or candidate.reason is not Reason.DRIFTED
-        if is_next or member.name in context.replacing:
-            return False
+    if member.name in context.replacing:
+        return False
+    if member.name not in context.marks and member.name in without_traffic(context.observed):
+        return True
+    if candidate and _is_next(context, candidate):
+        return False
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     found, now = member.instance, context.now
@@ -203,6 +211,20 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
         Phase.RUNNING,
     } and not depends_on_unknown_power(found)
     return is_settled and now >= context.since(member) + grace_period(context.fleet)
+
+
+def _is_next(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a VM that does not serve is being worked on, or will be without waiting for others."""
+    is_due_later = one.obstacle is not None and one.obstacle.reason in {
+        Prevented.GRACE_PERIOD,
+        Prevented.COOLDOWN,
+    }
+    is_repaired = one.reason in {Reason.UNHEALTHY, Reason.STOPPED} and is_due_later
+    return (
+        one.effect is Effect.NONE
+        or is_repaired
+        or (one.effect < Effect.FORBIDS and one.has_begun(context.marks.get(one.member.name)))
+    )
 
 
 def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:

@@ -6,15 +6,14 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.candidates import rebalance
+from controller.core.candidates import operations, rebalance
 from controller.core.candidates.candidate import Candidate, Effect, present_marks
-from controller.core.candidates.maintenance import queue_operations
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Operate
 from controller.core.records import values
 from controller.core.records.marks import Mark, format_marks, key_of, read_marks, without_traffic
-from controller.core.records.operations import format_operations
 from controller.core.records.pace import read_pace
 from controller.core.replace import drain, marking
 from controller.core.safety.disruption_blockers import LASTING
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
     from controller.core.replace.marking import Work
     from controller.core.replace.outcome import Outcomes
 
-_REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
-"""Reasons that cannot be found again, so that their marks are stored while they wait."""
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
@@ -56,8 +53,13 @@ def update_marks(outcomes: Outcomes) -> None:
     _end_others(outcomes)
     text = format_marks(_all_marks(outcomes))
     draft.leaving = None if text == values.read(context.observed, tags.LEAVING) else text
+    requested = {
+        step.instance
+        for step in draft.steps
+        if isinstance(step, Operate) and step.reason is Reason.OPERATION
+    }
     records = {
-        tags.OPERATIONS: format_operations(queue_operations(context).reach),
+        tags.OPERATIONS: operations.new_tag_value(context, requested),
         tags.DISRUPTIONS: _pace(context, sum(one.is_scheduled for one in new)),
     }
     draft.records = {
@@ -65,13 +67,9 @@ def update_marks(outcomes: Outcomes) -> None:
     }
 
 
-def _previous(context: PlanningContext, name: str) -> Mark | None:
-    return present_marks(context).get(name) or queue_operations(context).marks.get(name)
-
-
 def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
     """A drain continues for the same reason, as between the attempts of a repair. Any other is undone until it is needed."""
-    before = _previous(context, one.member.name) or Mark(key_of(one.member), None)
+    before = present_marks(context).get(one.member.name) or Mark(key_of(one.member), None)
     before = before if before.reason is one.reason else before.undrained()
     return replace(
         before, reason=one.reason, waits=False, action=one.action, sent=0, acted_at=None, unknown=""
@@ -81,7 +79,7 @@ def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
 def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     """Record why a VM waits. Its drain is undone, and its mark is kept only if that cannot be found again."""
     context, name = outcomes.context, one.member.name
-    mark = _previous(context, name)
+    mark = present_marks(context).get(name)
     if one.reason is Reason.ASKED and one.effect is Effect.FORBIDS and obstacle.instance:
         outcomes.draft.blocked.append(obstacle)
     elif (
@@ -92,7 +90,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
     if mark and mark.reason is one.reason and one.reason in _REPAIRS and mark.acted_at:
         outcomes.add(one, mark, Stage.PENDING, obstacle)
-    elif mark and mark.reason is one.reason and one.reason in _REQUESTS:
+    elif mark and mark.reason is one.reason and one.reason is Reason.ASKED:
         waiting = replace(mark, waits=True)
         if mark.waits and mark.drained_at and one.effect < Effect.FORBIDS:
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
@@ -109,7 +107,7 @@ def _rest(outcomes: Outcomes, work: Work) -> None:
     if one.serves_again or mark.restoring:
         outcomes.restore(one, mark, Stage.RESTING, one.obstacle)
     elif mark.action is Action.DRAIN:
-        state = drain.draining(outcomes.context, one.member, mark, one.reason, one.why)
+        mark, state = drain.draining(outcomes.context, one, mark)
         outcomes.carry_out(state)
         outcomes.add(
             one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits or one.obstacle
@@ -166,7 +164,6 @@ def _all_marks(outcomes: Outcomes) -> list[Mark]:
             or (mark.reason is Reason.ASKED and name in failed)
         )
         found[mark.key] = mark if is_kept else None
-    found |= {mark.key: mark for mark in queue_operations(context).marks.values()}
     keys = {
         one.name: key_of(one)
         for one in context.observed.owned

@@ -16,7 +16,6 @@ from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES
-from controller.core.records import values
 from controller.core.replace import actions, drain, marking
 from controller.core.replace.floor import Floor
 from controller.core.rollout import advance, members, steps
@@ -163,19 +162,16 @@ class _Advancer:
         context, one, mark, outcomes = self._context, work.candidate, work.mark, self._outcomes
         is_drained = mark.action is Action.DRAIN or drain.is_needed(context, one.member)
         if is_drained and mark.drained_at is None:
-            begun = replace(mark, drained_at=values.next_minute(context.now), restoring=False)
-            outcomes.add(one, begun, Stage.DRAINING, drain.BEGINNING.waits)
+            outcomes.add(one, mark.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits)
             return
-        state = (
-            drain.draining(context, one.member, mark, one.reason, one.why)
-            if is_drained
-            else drain.DrainState()
+        mark, state = (
+            drain.draining(context, one, mark) if is_drained else (mark, drain.DrainState())
         )
         outcomes.carry_out(state)
         if state.waits:
             outcomes.add(one, mark, Stage.DRAINING, state.waits)
         elif mark.action is Action.REPLACE:
-            self._delete(work)
+            self._delete(replace(work, mark=mark))
         else:
             actions.operate(outcomes, one, mark)
 

@@ -13,7 +13,6 @@ from controller.core.candidates.candidate import Candidate
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete
-from controller.core.records import values
 from controller.core.records.marks import Mark, key_of
 from controller.core.replace import drain, marking
 from controller.spec.values import Action
@@ -80,24 +79,17 @@ class _Drainer:
             if before is None:
                 outcomes.add(one, None, Stage.PENDING, obstacle)
             return False
-        started = before.drained_at if before else None
-        mark = Mark(
-            key_of(member), Reason.SCALE_IN, drained_at=started or values.next_minute(context.now)
-        )
-        mark = replace(
-            mark,
-            stays_drained=bool(
-                started and before and (before.action is Action.DRAIN or before.stays_drained)
-            ),
-        )
-        is_observed = (
-            started is not None and before is not None and before.reason is Reason.SCALE_IN
-        )
-        state = (
-            drain.draining(context, member, mark, one.reason, one.why)
-            if is_observed
-            else drain.BEGINNING
-        )
+        mark, state = Mark(key_of(member), Reason.SCALE_IN).draining(context.now), drain.BEGINNING
+        if before and before.drained_at:
+            by_person = before.action is Action.DRAIN or before.stays_drained
+            mark = replace(
+                mark,
+                drained_at=before.drained_at,
+                is_provisional=before.is_provisional,
+                stays_drained=by_person,
+            )
+            if before.reason is Reason.SCALE_IN:
+                mark, state = drain.draining(context, one, mark)
         outcomes.carry_out(state)
         outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
         return state.waits is None

@@ -17,6 +17,7 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
+from providers.base import TagChange
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -55,6 +56,8 @@ def reasons_of(plan: Plan) -> Mapping[tuple[str, str], StepReason]:
 
 def _of(step: Step) -> Iterator[tuple[tuple[str, str], StepReason]]:
     reason, verb = step.reason.value, _VERBS[type(step)]
+    if isinstance(step, Operate) and isinstance(step.request, TagChange):
+        verb = _VERBS[Tag]
     match step:
         case Create():
             why = f"replaces {step.replaces}: {step.why}" if step.replaces else step.why

@@ -11,13 +11,20 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.model.tags import ROLLOUT
 from controller.core.records import memory_updates, values, versions
-from controller.core.records.progress import IMAGE_VERSION, Pause, State, format_progress
+from controller.core.records.progress import (
+    IMAGE_VERSION,
+    Pause,
+    State,
+    format_progress,
+    key_of_pool,
+    read_progress,
+)
 from controller.core.rollout import edits, failures, members, steps
 from controller.core.safety import limits
 from controller.spec.values import Action, ReplacePolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import FailedRequest, Member
@@ -62,8 +69,29 @@ def new_tag_value(context: PlanningContext) -> str | None:
     """Return the new value of the tag; None if it stays as it is."""
     if is_stopped(context):
         return None
-    text = format_progress(advance(context).values())
+    text = tag_value(context, advance(context).values())
     return None if text == values.read(context.observed, ROLLOUT) else text
+
+
+def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
+    """Return the value of the tag with these entries, and with unfinished ones whose pool or ``update`` a merge may have lost."""
+    found = {one.key: one for one in entries}
+    fleet = context.fleet
+    pools = (
+        (one.pool or "" for one in context.by_phase.outside)
+        if fleet.update.rolling
+        else (one.name for one in fleet.pools)
+    )
+    keys = set(map(key_of_pool, pools)) - found.keys()
+    is_chosen = fleet.update.is_given and not fleet.update.rolling
+    kept = (
+        one
+        for key, one in read_progress(context.observed).items()
+        if key in keys
+        and not is_chosen
+        and (one.pause or one.state in {State.ROLLING, State.ROLLED_BACK})
+    )
+    return format_progress((*found.values(), *kept))
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

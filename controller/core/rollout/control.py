@@ -6,7 +6,7 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.records.progress import Pause, Progress, State, format_progress
+from controller.core.records.progress import Pause, Progress, State
 from controller.core.rollout import advance, edits, failures, steps
 
 if TYPE_CHECKING:
@@ -24,27 +24,51 @@ class Command(StrEnum):
     PROMOTE = "promote"
 
 
-def after_command(context: PlanningContext, command: Command) -> str:
-    """Return the value of the tag after a command for all pools to which it applies."""
-    progress = advance.advance(context)
-    undone = _to_undo(context)
-    return format_progress(
+def after_command(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
+    """Return the value of the tag after a command for one pool, or for all to which it applies."""
+    progress, chosen = advance.advance(context), pools_for(context, command, pool_name)
+    entries = (
         _after(context, pool, progress[pool.name], command)
-        if command is not Command.UNDO or pool.name in undone
+        if pool.name in chosen
         else progress[pool.name]
         for pool in context.fleet.pools
     )
+    return advance.tag_value(context, entries)
 
 
-def refusal(context: PlanningContext, command: Command) -> str:
+def pools_for(context: PlanningContext, command: Command, pool_name: str | None = None) -> set[str]:
+    """Return the pools that a command changes.
+
+    ``undo`` changes those of the latest edit. If a rollout has failed, ``restart`` tries only that one again.
+    """
+    progress = {
+        name: one for name, one in advance.advance(context).items() if pool_name in {None, name}
+    }
+    if command is Command.UNDO:
+        latest = max((one.edit for one in progress.values()), default=0)
+        started = {State.ROLLING, State.DONE}
+        return {
+            name
+            for name, one in progress.items()
+            if one.edit == latest and one.has_earlier and one.state in started
+        }
+    failed = {name for name, one in progress.items() if one.has_failed}
+    return failed if failed and command is Command.RESTART else set(progress)
+
+
+def refusal(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
     """Return why a command cannot be carried out, or an empty text."""
-    progress = advance.advance(context)
+    progress = {
+        name: one for name, one in advance.advance(context).items() if pool_name in {None, name}
+    }
+    if not progress:
+        return f"the fleet has no pool {pool_name}" if pool_name else "the fleet has no rollouts"
     if command is Command.PROMOTE:
         has_step = any(steps.present_step(context.fleet, one) for one in progress.values())
         return "" if has_step else "no rollout is waiting in a step"
     if command is not Command.UNDO:
         return ""
-    undone = _to_undo(context)
+    undone = pools_for(context, command, pool_name)
     if not undone:
         is_undone = any(one.state is State.ROLLED_BACK for one in progress.values())
         return "it is already rolled back" if is_undone else "there is no earlier template"
@@ -52,17 +76,6 @@ def refusal(context: PlanningContext, command: Command) -> str:
     if Pause.TEMPLATE_UNKNOWN in obstacles:
         return "the earlier template is not stored here"
     return "the image of the earlier template no longer exists" if any(obstacles) else ""
-
-
-def _to_undo(context: PlanningContext) -> set[str]:
-    """Return the pools of the latest edit: those whose rollout is running, or else those whose rollout began last."""
-    progress = advance.advance(context)
-    edited = {name: one for name, one in progress.items() if one.good not in {"", one.target}}
-    rolling = {name for name, one in edited.items() if one.state is State.ROLLING}
-    if rolling or any(one.state is State.ROLLING for one in progress.values()):
-        return rolling
-    latest = max((one.first for one in edited.values()), default=0)
-    return {name for name, one in edited.items() if one.state is State.DONE and one.first == latest}
 
 
 def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Command) -> Progress:
@@ -85,7 +98,7 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
     """Replace all VMs, with the newest image. After a rollback, try the template of the spec again."""
     good, good_image = edits.last_proven(context, pool, progress)
     following = context.open_serials.serials.next
-    is_retry = progress.state is State.ROLLED_BACK
+    is_retry = progress.state is State.ROLLED_BACK and good != progress.target
     return Progress(
         key=progress.key,
         target=progress.target,
@@ -94,5 +107,7 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         first=following,
         oldest=0 if is_retry else following,
         good_image=good_image,
-        is_new=is_retry,
+        is_new=good != progress.target,
+        before=edits.older_below(context, pool, progress),
+        edit=edits.next_edit(advance.advance(context)),
     )

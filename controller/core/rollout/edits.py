@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.model.phase import Answer
+from controller.core.model.serials import serial_of
+from controller.core.model.tags import created_from
 from controller.core.records import versions
 from controller.core.records.progress import Pause, Progress, State, key_of_pool, read_progress
 from controller.core.rollout import members
@@ -36,28 +38,82 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     key, version = key_of_pool(pool.name), versions.version_of(pool)
     before = known.get(key) or _of_former_name(context, pool, known)
     if before is None:
-        return Progress(key, versions.digest_of(version), State.IDLE)
+        return _first_contact(context, pool)
     if versions.has_digest(version, before.target):
         return before
+    started = _started(context, pool, before, next_edit(known))
+    passed = len(context.fleet.update.steps) + 1
+    if versions.has_digest(version, started.good) and not started.oldest:
+        # The edit was undone. The VMs that it changed get the template back without steps.
+        return replace(
+            started, target=started.good, step=passed, image=started.good_image, is_new=False
+        )
+    is_settled = before.state in {State.IDLE, State.DONE} or not started.is_new
+    if (
+        is_settled
+        and members.staying(context, pool)
+        and not members.outdated(context, pool, started)
+    ):
+        return replace(started, state=State.DONE, step=passed, is_new=False)
+    return started
+
+
+def _first_contact(context: PlanningContext, pool: Pool) -> Progress:
+    """Return the progress of a pool without a record. If it was lost after a rollback, VMs still show the proven template."""
+    idle = Progress(
+        key_of_pool(pool.name), versions.digest_of(versions.version_of(pool)), State.IDLE
+    )
+    serving = _serving_by_version(context, pool, idle)
+    most = max(serving, key=serving.__getitem__, default="")
+    return replace(idle, good=most) if serving[most] and not serving[idle.target] else idle
+
+
+def next_edit(known: Mapping[str, Progress]) -> int:
+    """Return the number of the next edit."""
+    return 1 + max((one.edit for one in known.values()), default=0)
+
+
+def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) -> Progress:
+    """Return a rollout in its first step."""
     good, good_image = last_proven(context, pool, before)
-    present = members.staying(context, pool)
-    started = Progress(
-        key=key,
-        target=versions.digest_of(version),
+    proven, previous = (
+        versions.find_version(context.observed.versions, one) for one in (good, before.target)
+    )
+    following, present = context.open_serials.serials.next, members.staying(context, pool)
+    # An edit of the sizes alone neither proves the template nor ends its trial.
+    same_template = previous is not None and created_from(
+        pool.template, previous.template.fingerprint
+    )
+    continues = same_template and before.state is State.ROLLING
+    is_proven = (
+        created_from(pool.template, proven.template.fingerprint)
+        if proven
+        else any(members.is_updated(pool, one) for one in present)
+    )
+    is_restarting = before.state is not State.ROLLED_BACK and any(
+        (serial_of(one.name) or 0) < before.oldest and not one.adopted for one in present
+    )
+    return Progress(
+        key=key_of_pool(pool.name),
+        target=versions.digest_of(versions.version_of(pool)),
         state=State.ROLLING,
         pause=Pause.ASKED if before.pause is Pause.ASKED else None,
         good=good,
-        first=context.open_serials.serials.next,
+        first=before.first if continues else following,
+        oldest=before.oldest if is_restarting else 0,
+        image=before.image if same_template else "",
         good_image=good_image,
-        is_new=not any(members.is_updated(pool, one) for one in present),
+        is_new=not is_proven,
+        before=older_below(context, pool, before),
+        edit=edit,
     )
-    passed = len(context.fleet.update.steps) + 1
-    if versions.has_digest(version, good):
-        # The edit was undone. The template is proven, so it needs no steps.
-        return replace(started, target=good, step=passed, image=good_image, is_new=False)
-    if present and not members.outdated(context, pool, started):
-        return replace(started, state=State.DONE, step=passed)
-    return started
+
+
+def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Return the serial number below which VMs can have a template that no rollout has given them."""
+    if not any(one.template is None and not one.adopted for one in members.staying(context, pool)):
+        return 0
+    return context.open_serials.serials.next if progress.state is State.IDLE else progress.before
 
 
 def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, str]:

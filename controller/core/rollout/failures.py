@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
 
 FAILED_PERCENT = 20
+_REFUSALS = 4
+"""That many in a row take at least three minutes."""
 DEFAULT_GRACE = timedelta(minutes=10)
 
 
@@ -113,6 +116,8 @@ def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> 
     """Count the VMs that have failed, and roll back or pause if they are too many."""
     if not is_watched(context, pool, progress):
         return progress
+    if _is_refused(context, pool, progress):
+        return _stopped(context, progress)
     due = failing(context, pool, progress)
     new = [one for one in members.updated(context, pool, progress) if members.is_new(one, progress)]
     failed = [one for one in new if one.name in due and due[one.name] <= context.now]
@@ -125,6 +130,23 @@ def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> 
     if count and is_certain and 100 * count > FAILED_PERCENT * every:
         return _stopped(context, replace(progress, failed=count))
     return progress
+
+
+def _is_refused(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether no VM has the new template, and Azure has refused it several times in a row, not for capacity or quota."""
+    memory = context.memory
+    refusals = [one for one in (*memory.unavailable, *memory.half_open) if one.template]
+    if (
+        not (refusals and progress.is_new)
+        or progress.state is not State.ROLLING
+        or members.updated(context, pool, progress)
+    ):
+        return False
+    counts: Counter[str] = Counter()
+    for one in refusals:
+        if pool.template.fingerprint.rpartition(":")[2].startswith(one.template):
+            counts[one.size.lower()] = max(counts[one.size.lower()], one.failures)
+    return max(counts.values(), default=0) >= _REFUSALS
 
 
 def _failed_creations(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.members.extensions import extensions_in
 from controller.core.model.phase import Phase, classify
-from controller.core.model.tags import TEMPLATE, VALUE_LIMIT
+from controller.core.model.tags import TEMPLATE, VALUE_LIMIT, created_from
 from controller.core.records import versions
 from controller.core.rollout import members
 from controller.spec.values import Action, ReplacePolicy, without_spelling
@@ -42,6 +42,8 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
     """Return whether an outdated VM is updated in place or replaced."""
     wanted = members.wanted_version(context, pool, progress)
     if wanted is None or progress.oldest or context.fleet.update.replace is ReplacePolicy.ALWAYS:
+        return Action.REPLACE
+    if created_from(wanted.template, member.fingerprint):
         return Action.REPLACE
     key = (action_for, id(wanted.template), pool.name, member.fingerprint, member.instance.size)
     is_possible = context.cached(key, lambda: _is_possible(context, wanted, member))

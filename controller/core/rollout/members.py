@@ -75,9 +75,45 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
         wanted, members = wanted_version(context, pool, progress), staying(context, pool)
         if wanted is None:
             return [one for one in members if is_updated(pool, one)]
-        return [one for one in members if one.owned and is_outdated(wanted, one, progress.oldest)]
+        differing = (
+            one
+            for one in members
+            if one.owned
+            and (is_outdated(wanted, one, progress.oldest) or _has_other_image(one, progress))
+        )
+        return [one for one in differing if not _is_only_reported(context, pool, progress, one)]
 
     return context.cached((outdated, *identity(pool, progress)), find)
+
+
+def _has_other_image(member: Member, progress: Progress) -> bool:
+    unwanted = progress.image if progress.state is State.ROLLED_BACK else progress.good_image
+    return (
+        progress.changes_image and not member.adopted and member.instance.image_version == unwanted
+    )
+
+
+def _is_only_reported(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether no edit has caused the difference of a VM: a person has resized it, or it is from before the rollout that is undone."""
+    if (serial_of(member.name) or 0) < progress.oldest or _has_other_image(member, progress):
+        return False
+    is_rollback = progress.state is State.ROLLED_BACK
+    wanted = wanted_version(context, pool, progress)
+    if wanted and created_from(wanted.template, member.fingerprint):
+        # Only its size differs. The rollout of an edit changes that, but not what happens afterwards.
+        if progress.state is State.ROLLING:
+            return False
+        before = pool if is_rollback else good_version(context, progress)
+        return before is None or member.instance.size.lower() not in {
+            one.name.lower() for one in before.sizes
+        }
+    is_return = is_rollback or progress.good == progress.target
+    is_older = (serial_of(member.name) or 0) < progress.before and versions.CHANGING not in (
+        member.fingerprint or ""
+    )
+    return is_return and is_older and member.template is None
 
 
 def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
@@ -85,7 +121,13 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
 
     def find() -> Sequence[Member]:
         wanted, members = wanted_version(context, pool, progress), staying(context, pool)
-        return [one for one in members if wanted and is_updated(wanted, one, progress.oldest)]
+        return [
+            one
+            for one in members
+            if wanted
+            and is_updated(wanted, one, progress.oldest)
+            and not _has_other_image(one, progress)
+        ]
 
     return context.cached((updated, *identity(pool, progress)), find)
 
@@ -102,4 +144,4 @@ def was_created(member: Member, progress: Progress) -> bool:
 
 def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
     """Return what decides which VMs are outdated, as a key for cached results."""
-    return pool.name, progress.oldest, progress.state is State.ROLLED_BACK and progress.good
+    return pool.name, progress.oldest, progress.state, progress.good, progress.changes_image

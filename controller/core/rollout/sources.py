@@ -29,7 +29,11 @@ def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str
     """Return what new VMs are created from, by pool name. ``leaving`` are VMs that are being replaced."""
     progress = advance.advance(context)
     pools = (pool for pool in context.fleet.pools if pool.name in progress)
-    return {pool.name: _source(context, pool, progress[pool.name], leaving) for pool in pools}
+    outdated = frozenset(one.name for one in advance.all_outdated(context))
+    return {
+        pool.name: replace(_source(context, pool, progress[pool.name], leaving), outdated=outdated)
+        for pool in pools
+    }
 
 
 def _source(
@@ -60,15 +64,23 @@ def _allowed(
     context: PlanningContext, pool: Pool, progress: Progress, leaving: Collection[str]
 ) -> int | None:
     """Return how many more VMs may get the template of the spec; None if all may."""
-    if progress.state is not State.ROLLING or progress.good == progress.target:
+    if progress.state is State.DONE or not progress.has_earlier:
         return None
+    if progress.state is State.IDLE:
+        is_known = members.good_version(context, progress) is not None
+        return 0 if is_known and members.outdated(context, pool, progress) else None
     if progress.has_failed:
         return 0
     # An empty pool is filled with the new template, or nearly all VMs would have to be replaced at once.
     if not members.outdated(context, pool, progress):
         return None
     new = sum(one.name not in leaving for one in members.updated(context, pool, progress))
-    room = max(0, steps.allowed(context.fleet, pool, progress) - new)
+    room = max(
+        0,
+        steps.allowed(context.fleet, pool, progress)
+        + steps.count_off(context, pool, progress)
+        - new,
+    )
     if not _is_stopped(context, progress):
         return room
     # Only replacements that have begun are completed.

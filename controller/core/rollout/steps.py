@@ -10,12 +10,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookCall, HookPhase
-from controller.core.model.phase import CREATION_TIMEOUT, Answer, Phase, classify
-from controller.core.records import hook_answers, values
+from controller.core.model.phase import CREATION_TIMEOUT, UNHEALTHY_PHASES, Answer, Phase, classify
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.records import hook_answers, values, versions
 from controller.core.records.progress import State
 from controller.core.rollout import in_place, members
-from controller.core.safety import disruption_blockers
-from controller.spec.values import Share, UpdateStep
+from controller.core.safety import disruption_blockers, limits
+from controller.spec.values import Action, Share, UpdateStep
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -23,11 +24,13 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.reasons import Blocked
     from controller.core.records.progress import Progress
     from controller.spec.values import Fleet, Pool
 
 _ALL = Share(100, is_percentage=True)
+AFTER_THE_OTHERS = Blocked(
+    Prevented.ROLLOUT_STEP, "it did not serve before, so it is updated when the others have been"
+)
 _SPOT_TOLERANCE = 10
 """One in ten Spot VMs may be missing when a bake time starts, or a large pool would never have all at once."""
 
@@ -54,9 +57,8 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
     old = len(members.outdated(context, pool, progress))
-    kept = (
-        pool.replicas - _unknown(context, pool, progress) - allowed(context.fleet, pool, progress)
-    )
+    others = _unknown(context, pool, progress) + count_off(context, pool, progress)
+    kept = pool.replicas - others - allowed(context.fleet, pool, progress)
     return max(0, old - max(0, kept))
 
 
@@ -67,7 +69,7 @@ def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 
 
 def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
-    """Return the outdated VMs that a person has protected or switched off, with the reason."""
+    """Return the outdated VMs without which the rollout ends, with the reason: most are protected or switched off."""
     key = (skipped, *members.identity(pool, progress))
     return context.cached(key, lambda: _skipped(context, pool, progress))
 
@@ -75,13 +77,35 @@ def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[st
 def _skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
     found: dict[str, Blocked] = {}
     for one in members.outdated(context, pool, progress):
-        blocked = disruption_blockers.switched_off(context, one)
-        if blocked is None and not context.blockers.may_delete(one.name):
-            action = in_place.action_for(context, pool, progress, one)
-            blocked = disruption_blockers.protection(context, one, action)
+        action = in_place.action_for(context, pool, progress, one)
+        blocked = disruption_blockers.switched_off(context, one) or disruption_blockers.protection(
+            context, one, action
+        )
         if blocked and blocked.reason in disruption_blockers.LASTING:
             found[one.name] = blocked
+        elif action is Action.UPDATE and _comes_last(context, pool, progress, one):
+            found[one.name] = AFTER_THE_OTHERS
     return found
+
+
+def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member: Member) -> bool:
+    """Whether a VM is changed in place only when the rollout is done: it was broken before, and would count as a failure.
+
+    If many are broken, the change may be their repair.
+    """
+    if (
+        progress.state is not State.ROLLING
+        or not progress.is_new
+        or context.health[member.name] is Answer.YES
+    ):
+        return False
+    has_begun = versions.CHANGING in (member.fingerprint or "")
+    if has_begun or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
+        return False
+    others_serve = any(
+        context.health[one.name] is Answer.YES for one in members.staying(context, pool)
+    )
+    return others_serve and not limits.is_meltdown(context.fleet, context.by_phase)
 
 
 def is_held(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
@@ -107,15 +131,23 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False)
 
 
-def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
-    """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
-    off = sum(
+def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Count the new VMs that a person has switched off. They prove nothing, so others take their places in a step."""
+    return sum(
         disruption_blockers.is_off_on_purpose(context, one)
         for one in members.updated(context, pool, progress)
         if context.health[one.name] is not Answer.YES
     )
-    others = len(skipped(context, pool, progress)) + _unknown(context, pool, progress)
-    return max(1, min(allowed(context.fleet, pool, progress), pool.replicas - others) - off)
+
+
+def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
+    others = (
+        len(skipped(context, pool, progress))
+        + _unknown(context, pool, progress)
+        + count_off(context, pool, progress)
+    )
+    return max(1, min(allowed(context.fleet, pool, progress), pool.replicas - others))
 
 
 def _skip_proven(

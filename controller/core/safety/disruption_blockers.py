@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.protection.deletion_blockers import hold_of
 from controller.core.protection.locks import describe_scope, read_only_lock
 from controller.spec.values import Action
@@ -15,7 +16,15 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
 
-LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SWITCHED_OFF})
+LASTING = frozenset(
+    {
+        Prevented.LOCKED,
+        Prevented.HELD,
+        Prevented.PROTECTED,
+        Prevented.SWITCHED_OFF,
+        Prevented.DATA_DISKS,
+    }
+)
 """Obstacles that a person has put on one VM. A rollout ends without such VMs."""
 
 _ERASING = frozenset({Action.REPLACE, Action.REIMAGE})
@@ -29,7 +38,7 @@ def protection(
     What protects a VM from deletion does not prevent a restart, except a hold: its owner may want the VM as it is.
     """
     if context.blockers.may_delete(member.name):
-        return None
+        return _data_disks(context, member) if action is Action.REPLACE and not is_asked else None
     ref = context.fleet.ref
     if action in _ERASING:
         found = context.blockers.by_name[member.name]
@@ -39,6 +48,22 @@ def protection(
         return Blocked(Prevented.LOCKED, words, member.name)
     held = None if is_asked else hold_of(context.fleet, context.observed, member, context.now)
     return Blocked(held.reason, held.detail, member.name, held.until) if held else None
+
+
+def _data_disks(context: PlanningContext, member: Member) -> Blocked | None:
+    """The disks of the VM count, not those of the spec: it may have an earlier template, or a disk that a person attached."""
+    disks = (
+        None
+        if context.fleet.update.discards_data_disks
+        else data_disks_deleted_with(member.instance)
+    )
+    if not disks:
+        return None
+    words = (
+        f"its data disks would be deleted with it ({', '.join(disks)}); "
+        "set their deleteOption to Detach on the VM, or allow it with update.dataDisks: Discard"
+    )
+    return Blocked(Prevented.DATA_DISKS, words, member.name)
 
 
 def switched_off(context: PlanningContext, member: Member) -> Blocked | None:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 UNANSWERED = "its deletion was requested before, without success so far"
 
-_TIERS = {
+_TIERS: Mapping[int, str] = {
     Tier.UNANSWERED: UNANSWERED,
     Tier.NAMED: "named in scaleIn.remove",
     Tier.DRAINED: "the scale-in chose it earlier, and it was taken out of service",

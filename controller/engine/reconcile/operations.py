@@ -65,12 +65,19 @@ async def operate_members(work: ExecutionContext, progress: Progress) -> Progres
     progress = await write_settled(work, progress)
     written = values.joined(progress.scale_set.tags, LEAVING) if progress.scale_set else None
     is_recorded = work.plan.leaving in {None, written}
+    # Otherwise a time that the mark has later was written by another process, which has sent the request.
+    may_have_arrived = any(
+        one.instance is None and isinstance(one.error, OutcomeUnknown) for one in progress.outcomes
+    )
     for step in steps:
         if is_recorded:
             progress = await _send(work, progress, step)
         else:
-            # The update may have arrived although it got no answer.
-            noted = _remember(work, progress, step.instance, step.action, None)
+            noted = (
+                _remember(work, progress, step.instance, step.action, None)
+                if may_have_arrived
+                else progress
+            )
             progress = noted.with_outcomes(not_sent(Verb.OPERATE, step.instance, _NOT_RECORDED))
     return progress
 

@@ -1,0 +1,173 @@
+"""``spec.operations``: actions that are taken once on each VM, in the order of the spec and of the serial numbers.
+
+A VM that is protected, off or busy with something else is passed over, and gets the operation later.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.candidates import maintenance
+from controller.core.candidates.candidate import Candidate, Effect, begun, present_marks
+from controller.core.context.planning_context import once_per_context
+from controller.core.model.phase import Phase, classify
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import serial_of
+from controller.core.records.operations import (
+    Reach,
+    format_operations,
+    key_of_operation,
+    read_operations,
+)
+from controller.core.safety import disruption_blockers
+from controller.core.safety.budget import fleet_budget
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.records.marks import Mark
+    from controller.spec.values import FleetOperation
+
+MAX_PASSED = 20
+"""How many VMs can be passed over at a time. The tag has to list them."""
+
+_LATER = Blocked(Prevented.BUDGET, "VMs with a lower number come first")
+_TOO_MANY = Blocked(
+    Prevented.BUDGET, f"{MAX_PASSED} VMs with a lower number cannot get the operation now"
+)
+
+
+def find_operations(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs on which an operation of the spec is in progress, or is still to be made."""
+    requested = {
+        one.name: (one, mark) for one, mark in begun(context, Reason.OPERATION) if mark.acted_at
+    }
+    yield from filter(None, (_in_progress(context, one, mark) for one, mark in requested.values()))
+    places, passed = fleet_budget(context.fleet).total, 0
+    for member, operation in _next_operations(context):
+        if member.name in requested:
+            continue
+        found = maintenance.unless_broken(
+            context, _candidate(member, operation.action, operation.id)
+        )
+        has_begun = found.has_begun(present_marks(context).get(member.name))
+        obstacle = _obstacle(context, member, operation.action)
+        if obstacle:
+            found = found.hindered(obstacle, Effect.FORBIDS)
+        elif not has_begun and (places <= 0 or passed > MAX_PASSED):
+            found = found.hindered(
+                _LATER if places <= 0 else _TOO_MANY, Effect.DELAYS, needs_person=places > 0
+            )
+        places -= obstacle is None
+        passed += 1
+        yield found
+
+
+def _candidate(member: Member, action: Action, name: str) -> Candidate:
+    why = f"spec.operations asks for it: {name}" if name else "spec.operations asked for it"
+    return Candidate(member, Reason.OPERATION, why, action, is_scheduled=True)
+
+
+def _in_progress(context: PlanningContext, member: Member, mark: Mark) -> Candidate | None:
+    asking = _asking(context, member, mark.action)
+    found = maintenance.unfinished(
+        context, _candidate(member, mark.action, asking[-1].id if asking else ""), mark
+    )
+    # Removing the operation from the spec ends the wait for a VM that it has broken.
+    return found if found and (asking or found.effect is Effect.NONE) else None
+
+
+def _asking(context: PlanningContext, member: Member, action: Action) -> list[FleetOperation]:
+    return [
+        one for one in context.fleet.operations if one.action is action and _includes(one, member)
+    ]
+
+
+def _includes(operation: FleetOperation, member: Member) -> bool:
+    names = operation.members
+    return not member.adopted and (
+        names is None or member.name.lower() in {name.lower() for name in names}
+    )
+
+
+def _obstacle(context: PlanningContext, member: Member, action: Action) -> Blocked | None:
+    """Return why a VM is passed over for now."""
+    found = disruption_blockers.protection(
+        context, member, action
+    ) or disruption_blockers.switched_off(context, member)
+    mark, phase = context.marks.get(member.name), classify(member.instance, context.now)
+    if found or phase is Phase.FAILED:
+        return found or Blocked(
+            Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name
+        )
+    is_busy = mark is not None and mark.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
+    return (
+        Blocked(Prevented.IN_PROGRESS, "other work on it comes first")
+        if is_busy or phase is Phase.CREATING
+        else None
+    )
+
+
+@once_per_context
+def _reach(context: PlanningContext) -> Mapping[str, Reach]:
+    """Return how far each operation of the spec is, by its key."""
+    recorded = read_operations(context.observed)
+    # A scale set that is new, or has lost its tags, has no VM that certainly needs an operation.
+    new = Reach(0, context.open_serials.serials.next - 1 if context.observed.serials else 0)
+    found = {key: recorded.get(key, new) for key in map(key_of_operation, context.fleet.operations)}
+    for member, mark in begun(context, Reason.OPERATION):
+        if mark.acted_at is None and context.marks[member.name].acted_at is not None:
+            serial = serial_of(member.name) or 0
+            keys = map(key_of_operation, reversed(_asking(context, member, mark.action)))
+            if key := next((key for key in keys if not found[key].is_needed(serial)), None):
+                found[key] = found[key].again(serial)
+    return found
+
+
+def _remaining(context: PlanningContext, operation: FleetOperation) -> list[Member]:
+    reach = _reach(context)[key_of_operation(operation)]
+    is_maintenance = operation.action is Action.PERFORM_MAINTENANCE
+    found = (
+        one
+        for one in (() if reach.is_complete else context.by_phase.staying)
+        if reach.is_needed(serial_of(one.name) or 0)
+        and _includes(operation, one)
+        and (not is_maintenance or maintenance.is_offered(context, one))
+    )
+    return sorted(found, key=lambda one: serial_of(one.name) or 0)
+
+
+@once_per_context
+def _next_operations(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
+    """Return each VM that needs an operation with the first that it needs, in the order in which they get it."""
+    found: dict[str, tuple[Member, FleetOperation]] = {}
+    for operation in context.fleet.operations:
+        for member in _remaining(context, operation):
+            found.setdefault(member.name, (member, operation))
+    return list(found.values())
+
+
+def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
+    """Return the value of the tag after the plan has requested the next operation of these VMs."""
+    entries = dict(_reach(context))
+    for operation in context.fleet.operations:
+        key = key_of_operation(operation)
+        remaining = {serial_of(one.name) or 0 for one in _remaining(context, operation)}
+        done = {
+            serial_of(one.name) or 0
+            for one, its in _next_operations(context)
+            if its is operation and one.name in requested
+        }
+        # VMs that are missing may only be missing in the list.
+        if done:
+            entries[key] = entries[key].after(done, remaining)
+        elif not remaining and len(context.by_phase.staying) >= context.fleet.replicas:
+            entries[key] = Reach()
+    # Other operations stay on record, so that undoing an edit neither repeats nor ends them.
+    others = {
+        key: one for key, one in read_operations(context.observed).items() if key not in entries
+    }
+    return format_operations(entries | others)
