@@ -32,6 +32,8 @@ _EARLIER_DIGITS = 6
 MAX_EARLIER = 10
 _LONGEST_HOST = 64
 _COMMAND = ";command"
+_EARLIER = "|"
+"""Separates the earlier specs from the host. Versions that do not know them would ignore a record with another field."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,16 +67,17 @@ class ManagerRecord:
 
 
 def parse(value: str | None) -> ManagerRecord | None:
-    """Parse ``controller;host;spec;revision;since;until[;earlier][;command]``. An invalid value is no record."""
+    """Parse ``controller;host[|earlier];spec;revision;since;until[;command]``. An invalid value is no record."""
     text = value or ""
     parts = text.removesuffix(_COMMAND).split(";")
-    if len(parts) not in {6, 7}:
+    if len(parts) != 6:
         return None
-    controller, host, spec, revision, *times = parts[:6]
+    controller, place, spec, revision, *times = parts
     since, until = map(parse_time, times)
     if since is None or until is None:
         return None
-    earlier = tuple("".join(parts[6:]).split())
+    host, _, specs = place.partition(_EARLIER)
+    earlier = tuple(specs.split())
     return ManagerRecord(
         controller, host, spec, revision, since, until, text.endswith(_COMMAND), earlier
     )
@@ -84,11 +87,11 @@ def format_record(record: ManagerRecord) -> str:
     """Return the value of the tag. The oldest specs are left out if it would be too long."""
     host, revision = (text.replace(";", " ") for text in (record.host, record.revision))
     times = (one.isoformat(timespec="seconds") for one in (record.since, record.until))
-    text = ";".join((record.controller, host[:_LONGEST_HOST], record.spec, revision, *times))
-    end = _COMMAND if record.is_command else ""
-    room = max(0, VALUE_LIMIT - len(text + end)) // (_EARLIER_DIGITS + 1)
+    start = f"{record.controller};{host[:_LONGEST_HOST].replace(_EARLIER, ' ')}"
+    end = ";".join((record.spec, revision, *times)) + (_COMMAND if record.is_command else "")
+    room = max(0, VALUE_LIMIT - len(f"{start};{end}")) // (_EARLIER_DIGITS + 1)
     earlier = " ".join(record.earlier[:room])
-    return f"{text};{earlier}{end}" if earlier else text + end
+    return f"{start}{_EARLIER}{earlier};{end}" if earlier else f"{start};{end}"
 
 
 def spec_of(fleet: Fleet) -> str:

@@ -150,6 +150,15 @@ def test_record_fits_into_a_tag() -> None:
     assert manager.parse(value) is not None
 
 
+def test_record_keeps_its_six_fields() -> None:
+    """A daemon of an earlier version, which reads only records with six fields, also respects one that lists earlier specs."""
+    record = replace(OTHER, earlier=("abcdef", "012345"))
+    value = manager.format_record(record)
+    controller, _host, spec, revision, _since, _until = value.split(";")
+    assert (controller, spec, revision) == (record.controller, record.spec, record.revision)
+    assert manager.parse(value) == record
+
+
 def test_record_names_the_last_specs() -> None:
     """The record lists the ten specs before the present one, without repetitions."""
     found: dict[str, str] = {}
