@@ -73,9 +73,12 @@ def _templates_of(context: PlanningContext, member: Member) -> list[Template]:
 
 
 def _fixed(template: Template) -> tuple[object, ...]:
-    """Return the parts of a template that only a new VM can get."""
+    """Return the parts of a template that only a new VM can get.
+
+    Identities are left out: the fingerprint of a VM does not say which it has, so its template may be that of another pool.
+    """
     document = {key: value for key, value in template.document.items() if key not in _IN_PLACE}
-    return without_spelling(document), template.os, {one.lower() for one in template.identity_ids}
+    return without_spelling(document), template.os
 
 
 def _changing_to(member: Member, wanted: Template) -> str:

@@ -46,3 +46,14 @@ def test_spelling_beside_a_change_in_place() -> None:
     assert in_place.action_for(context, after.pools[0], progress, member) is Action.UPDATE
     requests = [in_place.next_request(context, member, new.template, sent).what for sent in (0, 1)]
     assert requests == ["set the user data", "record the new template"]
+
+
+def test_pools_that_differ_only_in_identities() -> None:
+    """A VM is updated in place also if its stored template is that of a pool with another identity."""
+    after = fleet_with("    userData: {inline: new}\n")
+    old = version_of(fleet_with().pools[0])
+    old = replace(old, template=replace(old.template, identity_ids=("/of-another-pool",)))
+    member = replace(a_member(), fingerprint=old.template.fingerprint)
+    context = build_context(after, with_versions(observed([member]), (old,)), Memory(), NOW)
+    progress = Progress("", "", State.ROLLING)
+    assert in_place.action_for(context, after.pools[0], progress, member) is Action.UPDATE
