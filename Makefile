@@ -90,8 +90,8 @@ clients: $(RUNTIME_STAMP) ## test the emulator with az and, if npm is present, t
 oav: $(STAMP) ## validate the emulator's traffic with Microsoft's oav (needs npm and EVENKEEL_ARM_CORPUS)
 	@tests/harness/clients/oav.sh
 
-simulate: $(STAMP) ## run random simulations: SEEDS=1000 [FIRST=0] [AZURE=1] [LARGE=1] [TALLY=file]; minimizes and saves failures
-	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(TALLY),--tally $(TALLY))
+simulate: $(STAMP) ## run random simulations: SEEDS=1000 [FIRST=0] [AZURE=1] [LARGE=1] [LIFECYCLE=1] [TALLY=file]; minimizes and saves failures, unless BRIEF=1
+	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(LIFECYCLE),--lifecycle) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
 
 soak: $(STAMP) ## run one long simulation: DAYS=365
 	@$(BIN)/python -m tests.harness.simulation.soak --days $(DAYS)

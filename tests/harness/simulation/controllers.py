@@ -194,6 +194,7 @@ class Controllers:
                 clock_problem=lambda: clock.problem,
                 clock_epoch=lambda: clock.epoch,
                 monotonic_clock=machine.clock,
+                services=world.services(machine.name),
             ),
             lambda report_problem: self._fleet_lease(process, holder, report_problem),
             state,
@@ -391,6 +392,7 @@ class Controllers:
                 clock,
                 memories=memories,
                 wrap_provider=wrap_provider,
+                services=world.services(machine.name),
             )
         finally:
             _close_trail(trail)

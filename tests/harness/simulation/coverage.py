@@ -64,6 +64,6 @@ EXPECTED = frozenset(
 """Every fault, every guard, every reason of a deletion, and every error of Azure."""
 
 
-def not_covered(sometimes: Mapping[str, int]) -> list[str]:
+def not_covered(sometimes: Mapping[str, int], expected: frozenset[str] = EXPECTED) -> list[str]:
     """Return the expected events that were not counted, sorted."""
-    return sorted(EXPECTED - {what for what, times in sometimes.items() if times})
+    return sorted(expected - {what for what, times in sometimes.items() if times})

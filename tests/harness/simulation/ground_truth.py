@@ -44,6 +44,9 @@ class GroundTruth:
     VMs that people have added or started again.
     """
 
+    replacements: frozenset[str] = frozenset()
+    """Reasons of deletions that the invariants of lifecycle worlds judge; none in other runs."""
+
     def __init__(self, world: World) -> None:
         self.world = world
         self.evidence: dict[str, Evidence] = {}
@@ -121,6 +124,11 @@ class GroundTruth:
         if not self.world.options.traits.pools:
             return {"": fleet.replicas}
         return {pool.name: pool.replicas for pool in fleet.pools}
+
+    def allowed(self, process: Process, fleet: Fleet) -> dict[str, int]:
+        """Return how many VMs each pool may have when a process creates one."""
+        del process
+        return self.wanted(fleet)
 
     def note_pool(self, change: Change) -> None:
         """Remember the pool of a new VM, if the specs have pools."""

@@ -172,7 +172,7 @@ class InvariantChecker(GroundTruth):
         self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
             sent = self.creations_sent.setdefault(change.ref.id, [])
-            sent.append((self.world.now, self.wanted(change.intent.fleet)))
+            sent.append((self.world.now, self.allowed(process, change.intent.fleet)))
 
     async def applying(
         self, process: Process, change: Change, action: Callable[[], Awaitable[T]]

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from controller.spec.values import DeletionMode
+from tests.harness.simulation.lifecycle.settings import read_lifecycle
 from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.spec_traits import Traits
 
@@ -69,5 +70,6 @@ def _options(body: dict[str, Any]) -> Options:
         "deletion": DeletionMode(body["deletion"]),
         "faults": {Fault(name): value for name, value in body["faults"].items()},
         "traits": Traits(**body.get("traits", {})),
+        "lifecycle": read_lifecycle(body["lifecycle"]) if body.get("lifecycle") else None,
     }
     return Options(**{**body, **read})

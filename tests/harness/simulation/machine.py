@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -39,3 +41,10 @@ class Machine:
     def free_bytes(self, _directory: Path) -> int:
         """Return the free disk space."""
         return 0 if self.clock.elapsed < self.full_until else _FREE_BYTES
+
+
+def scratch() -> Path:
+    """Create a temporary directory, in memory if possible, because the controller calls fsync often."""
+    memory = Path("/dev/shm")  # noqa: S108 -- the directory gets a random name
+    where = memory if os.access(memory, os.W_OK) else None
+    return Path(tempfile.mkdtemp(prefix="evenkeel-simulation-", dir=where))

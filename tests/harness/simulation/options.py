@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 
 from controller.spec.values import DeletionMode
+from tests.harness.simulation.lifecycle.settings import Lifecycle
 from tests.harness.simulation.spec_traits import Traits, draw_traits
 
 
@@ -217,7 +218,7 @@ class Options:
 
     ``revert_specs``: when the faults end, the last edit of each spec is reverted. ``arm``: processes use the Azure
     adapter with an emulated ARM. ``second_team``: the fleet ``workers`` is known only to a daemon of its own, which shares
-    subscription, resource group and leases with the others.
+    subscription, resource group and leases with the others. ``lifecycle``: the run is a lifecycle world.
     """
 
     seed: int
@@ -238,6 +239,7 @@ class Options:
     second_team: bool = False
     faults: dict[Fault, float] = field(default_factory=dict)
     traits: Traits = field(default_factory=Traits)
+    lifecycle: Lifecycle | None = None
 
     def strength(self, fault: Fault) -> float:
         """Probability or rate of a kind of fault; 0 if it is disabled."""
@@ -254,9 +256,10 @@ class Options:
         rows = [
             f"  {one.name} = {getattr(self, one.name)}"
             for one in fields(self)
-            if one.name not in {"faults", "traits"}
+            if one.name not in {"faults", "traits", "lifecycle"}
         ]
         rows += [f"  {words}" for words in self.traits.words]
+        rows += [f"  {words}" for words in self.lifecycle.words] if self.lifecycle else []
         rows += [f"  {fault} = {strength:.4g}" for fault, strength in self.faults.items()]
         return "\n".join(rows)
 

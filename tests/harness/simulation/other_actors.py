@@ -52,7 +52,7 @@ class OtherActors:
     def __init__(self, world: World) -> None:
         self._world = world
         self._locks = 0
-        self.rare = RareStates(world, self._commit_spec)
+        self.rare = RareStates(world, self.commit_spec)
         self.actions: dict[Fault, Callable[[], None]] = {
             Fault.LOCK: self.lock,
             Fault.HOLD: self.hold,
@@ -227,7 +227,7 @@ class OtherActors:
     def toggle_deletion(self) -> None:
         """Change a fleet to ``state: Absent``, or back."""
         desired_fleet = self._random_fleet()
-        self._commit_spec(with_changes(desired_fleet, absent=not desired_fleet.absent))
+        self.commit_spec(with_changes(desired_fleet, absent=not desired_fleet.absent))
 
     def truncate_file(self) -> None:
         """Commit a truncated file."""
@@ -286,7 +286,7 @@ class OtherActors:
 
     def _commit_and_maybe_approve(self, desired_fleet: DesiredFleet) -> None:
         """Commit a spec and, in half of the cases, the approval of the removals that it causes."""
-        self._commit_spec(desired_fleet)
+        self.commit_spec(desired_fleet)
         world = self._world
         fleet = next(
             (
@@ -302,9 +302,10 @@ class OtherActors:
                 approval=tokens_for(world.region, fleet, every=world.options.has_unusual_edits),
             )
             world.approvals.add(fleet.spec_digest)
-            self._commit_spec(approved)
+            self.commit_spec(approved)
 
-    def _commit_spec(self, desired_fleet: DesiredFleet) -> None:
+    def commit_spec(self, desired_fleet: DesiredFleet) -> None:
+        """Commit a changed spec."""
         world = self._world
         world.desired[desired_fleet.scale_set] = desired_fleet
         self._commit(

@@ -11,10 +11,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import NOT_SERVING, Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
+from controller.core.model.tags import REPLACES
 from controller.core.scale.victim_reasons import UNANSWERED
 from providers.base import LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.spec_traits import Traits
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
 Check = Callable[["Observed", "Plan"], Iterator[str]]
 
 _CAP_PERCENT = 10
+_CHOSEN = frozenset(Stage) - {Stage.PENDING, Stage.MARKED}
 
 
 def violations(
@@ -65,10 +68,20 @@ def violations(
             not report.memory.unavailable
             and not report.memory.half_open
             and traits.is_plainly_spread
+            and not (fleet and fleet.placement.excluded)
+            and not _victims_were_chosen_earlier(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
             found += [("spread", words) for words in spread_is_even(seen, part)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
+
+
+def _victims_were_chosen_earlier(observed: Observed, plan: Plan) -> bool:
+    """Whether a scale-in may delete VMs wherever they are: those that it has drained, or substitutes of restarted VMs."""
+    others = (one for one in plan.disruptions if one.instance not in plan.replacing)
+    return any(one.stage in _CHOSEN for one in others) or any(
+        REPLACES in one.instance.tags for one in _victims(observed, plan)
+    )
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
@@ -178,7 +191,7 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         for one in observed.owned
         if one.name in scaled and _phase(observed, one) is Phase.RUNNING
     ]
-    kept = {one.instance for one in plan.blocked}
+    kept = {*(one.instance for one in plan.blocked), *plan.replacing}
     idle = [
         one.name
         for one in observed.owned
@@ -220,9 +233,10 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     """New VMs go to the zones with the fewest VMs, and a scale-in deletes from the zones with the most.
 
     This is checked only if nothing else decides: all VMs run and have the same priority, none is protected, and no
-    change was blocked.
+    change was blocked. VMs that are being replaced do not count.
     """
     owned = [one for one in observed.owned if _phase(observed, one) is not Phase.DELETING]
+    owned = [one for one in owned if one.name not in plan.replacing]
     plain = all(_phase(observed, one) in {Phase.RUNNING, Phase.CREATING} for one in owned)
     classes = {one.instance.priority for one in owned} | {one.priority for one in plan.creates}
     if not plain or plan.blocked or len(classes) > 1 or not all(one.zone for one in plan.creates):

@@ -51,6 +51,12 @@ def repair_vms(world: World) -> None:
             region.begin(replace(record, problem=None), Phase.RUNNING, now)
         elif failed_start or (record.life.phase in _OFF and _is_waited_for(world, record)):
             region.begin(replace(record, problem=None), Phase.STARTING, now)
+    restore_owners(world)
+
+
+def restore_owners(world: World) -> None:
+    """Restore lost owner tags."""
+    region, now = world.region.world, world.now
     for record in list(region.vms):
         if FLEET in record.tags and OWNER not in record.tags:
             restored = ForeignEdit(0, record.name, {OWNER: owner_mark(record.ref)})

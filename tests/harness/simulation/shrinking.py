@@ -108,6 +108,10 @@ def _smaller(options: Options, broken_at: float) -> Iterator[Options]:
     for traits in _plainer(options.traits):
         yield replace(options, traits=traits)
     yield from _shorter(options, broken_at)
+    if options.lifecycle:
+        for off in _parts(options.lifecycle.events):
+            events = tuple(one for one in options.lifecycle.events if one not in off)
+            yield replace(options, lifecycle=replace(options.lifecycle, events=events))
     for faults in _fewer(options.faults):
         yield replace(options, faults=faults)
     for name, values in _FEWEST:

@@ -23,9 +23,10 @@ from controller.engine.audit.trail_reader import verify_trail
 from controller.engine.system.clock import WallClock
 from tests.harness.simulation import event_loop as virtual
 from tests.harness.simulation.invariants import authorization, convergence
+from tests.harness.simulation.machine import scratch
 from tests.harness.simulation.options import Coordination, Options, draw
 from tests.harness.simulation.process import install_task_factory
-from tests.harness.simulation.world import World, scratch
+from tests.harness.simulation.world import World
 
 DAY = 86_400.0
 _EDITS_A_DAY = 3

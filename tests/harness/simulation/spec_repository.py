@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from controller.spec.values import Fleet
+    from tests.harness.simulation.lifecycle.settings import LifecycleSpec
 
 GUID = "00000000-0000-0000-0000-000000000000"
 SUBNET = (
@@ -85,6 +86,7 @@ class DesiredFleet:
     traits: Traits = field(default_factory=Traits)
     shares: tuple[int, ...] = ()
     adopt: tuple[str, ...] = ()
+    lifecycle: LifecycleSpec | None = None
 
     @property
     def numbers(self) -> dict[str, int]:
@@ -101,7 +103,7 @@ class DesiredFleet:
         template = _TEMPLATE.format(subnet=SUBNET)
         template += f"    {EXTENSION}\n" if traits.extension else ""
         adopt = f"  adopt: [{', '.join(self.adopt)}]\n" if self.adopt else ""
-        return _TEXT.format(
+        text = _TEXT.format(
             name=self.name,
             scale_set=self.scale_set,
             guid=GUID,
@@ -115,7 +117,8 @@ class DesiredFleet:
             approval=f', "evenkeel/approve": "{self.approval}"' if self.approval else "",
             hold=HOLD_MINUTES,
             annotation=self.annotation,
-        ).encode()
+        )
+        return (self.lifecycle.added_to(text) if self.lifecycle else text).encode()
 
 
 @dataclass(frozen=True, slots=True)

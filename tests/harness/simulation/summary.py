@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tests.harness.simulation.coverage import ENOUGH_SEEDS, not_covered
+from tests.harness.simulation.lifecycle import expected
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +21,11 @@ class Outcome:
     calls: int = 0
     writes: int = 0
     sometimes: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def brief(self) -> str:
+        """The seed and its first violation, on one line."""
+        return " ".join(line.strip() for line in self.words.splitlines()[:2])
 
 
 @dataclass(slots=True)
@@ -36,6 +42,7 @@ class Summary:
     took: float = 0.0
     cores: set[int] = field(default_factory=set)
     commits: set[str] = field(default_factory=set)
+    lifecycle: bool = False
 
     @property
     def total(self) -> int:
@@ -55,6 +62,9 @@ class Summary:
     @property
     def missing(self) -> list[str]:
         """Expected events that never happened; empty if there are too few seeds."""
+        if self.lifecycle:
+            enough = self.total >= expected.ENOUGH_SEEDS
+            return not_covered(self.sometimes, expected.EXPECTED) if enough else []
         return not_covered(self.sometimes) if self.total >= ENOUGH_SEEDS else []
 
     @property
@@ -105,14 +115,17 @@ class Summary:
             "calls": self.calls,
             "changes": self.writes,
             "sometimes": dict(sorted(self.sometimes.items())),
-        }
+        } | ({"lifecycle": True} if self.lifecycle else {})
 
 
 def sum_runs(documents: Iterable[dict[str, Any]]) -> Summary:
-    """Add up saved results. Raises ``ValueError`` if they contain a seed twice."""
+    """Add up saved results. Raises ``ValueError`` if they contain a seed twice, or both kinds of worlds."""
     whole = Summary([])
     for one in documents:
         seeds = range(one["first"], one["first"] + one["seeds"])
+        if whole.ranges and whole.lifecycle != one.get("lifecycle", False):
+            raise ValueError("lifecycle worlds and other runs need separate files")
+        whole.lifecycle = one.get("lifecycle", False)
         for other in whole.ranges:
             if twice := range(max(seeds.start, other.start), min(seeds.stop, other.stop)):
                 raise ValueError(f"seeds {_range_text([twice])} were run twice")

@@ -7,10 +7,8 @@ Then all faults end, and every fleet must converge within a time limit. Then not
 from __future__ import annotations
 
 import asyncio
-import os
 import random
 import shutil
-import tempfile
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, replace
@@ -22,6 +20,7 @@ from controller.core.model.phase import CREATION_TIMEOUT
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.engine.lease.held_leases import LeaseTimes
+from controller.engine.services.interfaces import NO_SERVICES, Services
 from controller.engine.system.clock import Clock
 from controller.sources.base import SourceErrorCode
 from controller.spec.values import Fleet
@@ -39,6 +38,7 @@ from tests.harness.simulation.controllers import Controllers
 from tests.harness.simulation.emulated_arm import EmulatedArm
 from tests.harness.simulation.invariant_checks import InvariantChecker
 from tests.harness.simulation.invariants import authorization, convergence, reporting
+from tests.harness.simulation.machine import scratch
 from tests.harness.simulation.options import Fault, Options, draw
 from tests.harness.simulation.other_actors import OtherActors
 from tests.harness.simulation.permanent_errors import Denial
@@ -167,6 +167,11 @@ class World:
     def cloud(self, clock: Clock) -> Provider:
         """Return a provider for a process with this clock."""
         return SimulatedProvider(self.region) if self._arm is None else self._arm.adapter(clock)
+
+    def services(self, host: str) -> Services:
+        """Return the hooks and the template store of a host: none, except in lifecycle worlds."""
+        del host
+        return NO_SERVICES
 
     def was_applied(self) -> bool:
         """Whether the change that has just failed was applied, and only its response was lost."""
@@ -331,12 +336,14 @@ class World:
                 spot=self.rng.choice(["Delete", "Deallocate"]) if options.spot else "",
                 traits=options.traits,
             )
-            self.desired[name] = with_replicas(
-                self.desired[name], self.desired[name].replicas, self.rng
-            )
+            self.desired[name] = self.first_spec(self.desired[name])
         files = {f"{name}.yaml": desired_fleet.text for name, desired_fleet in self.desired.items()}
         self.repository.commit(files, 0.0)
         self.record_commit()
+
+    def first_spec(self, desired_fleet: DesiredFleet) -> DesiredFleet:
+        """Complete the first spec of a fleet."""
+        return with_replicas(desired_fleet, desired_fleet.replicas, self.rng)
 
     async def _until(self, condition: Callable[[], bool], seconds: float) -> bool:
         """Wait until a condition is true. Return False if the time is over or an invariant was violated."""
@@ -457,21 +464,17 @@ def _asks_for(fleet: Fleet) -> tuple[object, ...]:
     return fleet.ref, fleet.absent, {pool.name: pool.replicas for pool in fleet.pools}
 
 
-def scratch() -> Path:
-    """Create a temporary directory, in memory if possible, because the controller calls fsync often."""
-    memory = Path("/dev/shm")  # noqa: S108 -- the directory gets a random name
-    where = memory if os.access(memory, os.W_OK) else None
-    return Path(tempfile.mkdtemp(prefix="evenkeel-simulation-", dir=where))
-
-
 def simulate(seed: int, options: Options | None = None, script: Script | None = None) -> Result:
     """Run a seed. ``script`` adds scripted actions to the random ones."""
     options = options or draw(seed)
     directory = scratch()
+    from tests.harness.simulation.lifecycle.world import LifecycleWorld
 
     async def work() -> Result:
         install_task_factory(asyncio.get_running_loop())
-        return await World(options, directory).run(script)
+        return await (LifecycleWorld if options.lifecycle else World)(options, directory).run(
+            script
+        )
 
     try:
         return virtual.run(random.Random(f"order {seed}"), work)
@@ -488,6 +491,7 @@ def failure_report(result: Result) -> str:
             result.options.text,
             "the end of its trace:",
             *(f"  {line}" for line in list(result.record.lines)[-60:]),
-            f"repeat: make simulate SEEDS=1 FIRST={result.options.seed}",
+            f"repeat: make simulate SEEDS=1 FIRST={result.options.seed}"
+            + " LIFECYCLE=1" * bool(result.options.lifecycle),
         ]
     )

@@ -157,7 +157,8 @@ def one_zone_at_a_time(truth: GroundTruth, change: Change) -> None:
         record = truth.record(change.ref, name)
         if record is None or reason in ASKED_FOR or record.life.phase not in SERVING:
             continue
-        recent.append((now, str(record.zone)))
+        if reason not in truth.replacements:
+            recent.append((now, str(record.zone)))
     truth.disruptions[change.ref.id] = recent
     if len({zone for _, zone in recent}) > 1:
         truth.world.report("I11", f"{change.names} are deleted in more than one zone: {recent}")

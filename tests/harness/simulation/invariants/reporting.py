@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
@@ -15,6 +16,7 @@ from providers.base import PowerState
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.model.steps import Plan
     from controller.core.report.conditions import ConditionHistory
     from controller.engine.reconcile.pass_report import PassReport
     from providers.base import Instance
@@ -39,6 +41,7 @@ _CONDITION_OF = {
 """The condition that reports each blocked change."""
 _NOT_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 """Reasons why a fleet is not ready although all VMs run: they differ from the spec in something that Evenkeel never changes."""
+_OUT_OF_SERVICE = frozenset({Stage.DRAINING, Stage.IN_PROGRESS, Stage.RESTORING})
 _FREEZES = frozenset(str(one) for one in FreezeReason)
 
 
@@ -85,6 +88,13 @@ def ready_matches_observation(
         expected = False
     if condition.reason in _NOT_CHANGED and running >= wanted:
         expected = False
+    if _has_lifecycle_work(plan):
+        # Such work may keep a fleet from being ready although all VMs run. With a substitute, one more may exist.
+        serving = running - sum(one.stage in _OUT_OF_SERVICE for one in plan.disruptions)
+        is_outstanding = steps or any(one.is_outstanding for one in plan.disruptions)
+        if ready is ConditionStatus.TRUE and (serving < wanted or is_outstanding):
+            yield f"Ready is True: {serving} serve, {wanted} wanted, and {plan.disruptions} go on"
+        return
     if (ready is ConditionStatus.TRUE) is not expected and not plan.stuck:
         yield f"Ready is {ready}: {running} of {present} run, {wanted} wanted, {len(plan.steps)} steps"
     if (
@@ -93,6 +103,12 @@ def ready_matches_observation(
         and (wanted, wanted) not in view.true_counts
     ):
         yield f"Ready is True: {wanted} wanted, and the true counts were {view.true_counts}(running, existing)"
+
+
+def _has_lifecycle_work(plan: Plan) -> bool:
+    """Whether VMs are marked or wait for it, or a rollout has not ended well. This needs a lifecycle block or a command."""
+    rollouts = (one for one in plan.rollouts if one.state not in {"Idle", "Done"} or one.outdated)
+    return bool(plan.disruptions or plan.leaving is not None or any(rollouts))
 
 
 def _is_replaced(found: Instance, phase: Phase) -> bool:
@@ -126,10 +142,10 @@ def plan_is_reported(
         return
     held = reported.condition("Frozen").reason in {str(one) for one in FreezeReason}
     moving = report.in_flight or any(step not in plan.held for step in plan.steps)
-    if (
-        not held
-        and (reported.condition("Reconciling").status is ConditionStatus.TRUE) is not moving
-    ):
+    is_reconciling = reported.condition("Reconciling").status is ConditionStatus.TRUE
+    # Between two steps of such work, nothing is planned or in flight.
+    is_waiting = _has_lifecycle_work(plan) and all(step in plan.held for step in plan.steps)
+    if not (held or is_waiting) and is_reconciling is not moving:
         yield f"Reconciling is {reported.condition('Reconciling').status} with {len(plan.steps)} steps"
     for blocked in plan.blocked:
         name = _CONDITION_OF.get(blocked.reason)

@@ -30,6 +30,7 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     if intent is None or intent.fleet is None or intent.fleet.absent or not counts or not is_alone:
         return
     deleted = [name for name in change.names if name in change.running]
+    deleted = [name for name in deleted if intent.reasons.get(name) not in truth.replacements]
     running, wanted = max(running for running, _ in counts), intent.fleet.replicas
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
@@ -44,7 +45,7 @@ def served_vms_stay(truth: GroundTruth, change: Change) -> None:
         if record is None or reason in _WRITTEN or record.life.phase in _NEVER_SERVED:
             continue
         is_old = truth.world.now - record.created_at > _FIRST_HOUR_SECONDS
-        if is_old and record.priority is not Priority.SPOT:
+        if is_old and reason not in truth.replacements and record.priority is not Priority.SPOT:
             phase = record.life.phase
             truth.world.report("I4", f"{name} has served, is {phase}, and is deleted as {reason}")
 

@@ -1,0 +1,1 @@
+"""Lifecycle worlds: runs with rollouts, drains, repairs, operations and commands of people."""

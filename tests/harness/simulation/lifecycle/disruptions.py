@@ -1,0 +1,274 @@
+"""The invariants of each request that takes a VM out of service."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from controller.core.model import tags
+from controller.core.model.reasons import Reason
+from controller.core.records.progress import State
+from controller.spec.values import Action
+from providers.base import Priority
+from providers.simulated.model.lifecycle import Phase
+from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from controller.core.records.marks import Mark
+    from controller.spec.values import Fleet, Pool
+    from providers.simulated.model.records import InstanceRecord
+    from tests.harness.simulation.lifecycle.checker import LifecycleChecker
+    from tests.harness.simulation.lifecycle.truth import Moment
+
+SCHEDULED = frozenset({"Drifted", "Expired", "Operation", "Maintenance", "Misplaced", "SpotReturn"})
+"""Reasons that wait for a window."""
+REPLACED = SCHEDULED | {"Asked", "Unhealthy", "Failed"}
+"""Reasons that need a mark."""
+_DAY = 86_400.0
+_OFF = frozenset({Phase.STOPPING, Phase.STOPPED, Phase.DEALLOCATING, Phase.DEALLOCATED})
+
+
+@dataclass(frozen=True, slots=True)
+class Disruption:
+    """A request for one VM, when it is sent. ``action`` is Replace for every deletion.
+
+    ``moments`` are the true states at each observation of its pass, and now. The process cannot know what others did
+    between them, so the most favourable one counts. ``taken`` are the VMs that this pass has taken out of service
+    before, and those that any controller has since the pass began.
+    """
+
+    vm: InstanceRecord
+    action: Action
+    reason: str
+    fleet: Fleet
+    moments: Sequence[Moment]
+    taken: frozenset[str]
+
+    @property
+    def pool(self) -> Pool:
+        """The pool of the VM."""
+        return pool_of(self.fleet, self.vm)
+
+    @property
+    def was_healthy(self) -> bool:
+        """Whether the VM was certainly healthy during the whole pass."""
+        return all(self.vm.name in one.proven for one in self.moments)
+
+    @property
+    def marks(self) -> list[Mark]:
+        """The marks that the VM had at the observations of the pass."""
+        name = self.vm.name
+        return [one.marks[name] for one in self.moments[:-1] if name in one.marks]
+
+    def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
+        """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
+        found = {
+            name
+            for one in self.moments
+            for name in names(one)
+            if pool is None or pool_of(self.fleet, one.vms[name]) is pool
+        }
+        return found - self.taken - {self.vm.name}
+
+    def __str__(self) -> str:
+        return f"{self.action} of {self.vm.name} as {self.reason}"
+
+
+def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I27: a healthy VM is taken out of service only if enough others serve, in its pool and in the fleet."""
+    if not one.was_healthy or one.action in {Action.UPDATE, Action.START}:
+        return
+    is_drained = any(one.vm.name in moment.drained for moment in one.moments)
+    by_person = any(mark.stays_drained or mark.action is Action.DRAIN for mark in one.marks)
+    if is_drained and (by_person or one.reason not in REPLACED):
+        return
+    for pool in (one.pool, None):
+        serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
+        if len(serving) < least:
+            yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
+    if one.fleet.quorum and one.reason in REPLACED and 2 * len(serving) <= one.fleet.replicas:
+        yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
+
+
+def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
+    limits = limits_of(one.fleet, pool)
+    if one.reason not in REPLACED:
+        # As in I10, a pool that needs the room of another gets it early.
+        return limits.wanted - (pool is None and len(one.fleet.pools) > 1)
+    actions = {mark.action for mark in one.marks} if one.action is Action.DRAIN else {one.action}
+    is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
+    has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
+    if not has_substitute:
+        return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
+    excused = one.others(pool, _not_waited_for)
+    least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
+    return max(least, min(1, limits.wanted - limits.missing))
+
+
+def _not_waited_for(moment: Moment) -> frozenset[str]:
+    """Return the VMs whose absence lowers the floor: people took them out of service, or they broke after a day or more."""
+    return frozenset(
+        name
+        for name, vm in moment.vms.items()
+        if (name in moment.marks and moment.marks[name].is_by_person)
+        or vm.life.phase is Phase.DEALLOCATED
+        or (name not in moment.serving and moment.at - vm.created_at > _DAY)
+    )
+
+
+def _early(truth: LifecycleChecker, one: Disruption) -> int:
+    """Return how many VMs may be deleted before they are replaced, because quota or a cap leaves no room for more."""
+    fleet = one.fleet
+    lacks_room = truth.had_quota or truth.world.options.traits.spare is not None
+    is_allowed = fleet.update.max_unavailable is None and fleet.quorum is None
+    return max(1, fleet.replicas // 20) if lacks_room and is_allowed else 0
+
+
+def one_victim_for_one_reason(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I28: a VM is disrupted only after its mark was observed, for a reason that is true of it; a new VM replaces one."""
+    if one.reason not in REPLACED:
+        return
+    if not any(not mark.waits or mark.drained_at for mark in one.marks):
+        yield f"{one}: no observation of the pass showed its mark"
+    if one.action is not Action.DRAIN and not _is_true(truth, one):
+        yield f"{one}: this is not true of it"
+    for pool in (one.pool, None) if one.action is Action.REPLACE else ():
+        limits, left = limits_of(one.fleet, pool), one.others(pool, lambda m: frozenset(m.vms))
+        left |= {name for name in one.taken & one.moments[-1].vms.keys() if _stays(truth, name)}
+        least = limits.wanted - max(limits.missing, _early(truth, one))
+        if one.was_healthy and len(left) < least and not any(m.drained_at for m in one.marks):
+            yield f"{one}: only {sorted(left)} are left of {limits.wanted}"
+
+
+def _stays(truth: LifecycleChecker, name: str) -> bool:
+    return name not in truth.deletions_requested
+
+
+def _is_true(truth: LifecycleChecker, one: Disruption) -> bool:
+    vm, fleet = one.vm, one.fleet
+    match one.reason:
+        case "Asked":
+            return (vm.name, one.action) in truth.asked
+        case "Unhealthy" | "Failed":
+            return vm.name in truth.seen_unhealthy
+        case "Expired":
+            days = fleet.update.expire_after_days
+            return days is not None and truth.world.now - vm.created_at >= 0.8 * days * _DAY
+        case "Misplaced" | "SpotReturn":
+            is_possible = one.reason == "Misplaced" or vm.priority is not Priority.SPOT
+            return fleet.rebalance is not None and is_possible
+        case "Drifted":
+            rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
+            is_changing = ">" in vm.tags.get(tags.TEMPLATE, "")
+            return (
+                is_changing
+                or any(
+                    version_of(m.vms.get(vm.name, vm)) != version_in(one.pool) for m in one.moments
+                )
+                or any(found.state is State.ROLLED_BACK or found.oldest for found in rollouts)
+            )
+    return True
+
+
+def _in_progress(truth: LifecycleChecker, one: Disruption) -> list[InstanceRecord]:
+    """Return the other VMs that were serving and are out of service for work that counts against the budget."""
+    found = []
+    for name, vm in one.moments[-1].vms.items():
+        is_out = name in one.taken or all(
+            name in moment.drained or truth.is_operated(moment.vms.get(name, vm))
+            for moment in one.moments
+        )
+        is_working = all(
+            _is_working(moment.marks.get(name))
+            and (name in moment.healthy or truth.is_operated(moment.vms.get(name, vm)))
+            for moment in one.moments
+        )
+        if name != one.vm.name and name in truth.disrupted and is_out and is_working:
+            found.append(vm)
+    return found
+
+
+def _is_working(mark: Mark | None) -> bool:
+    if mark is None or mark.waits or mark.restoring or mark.is_by_person or mark.stays_drained:
+        return False
+    return mark.reason not in {Reason.SCALE_IN, Reason.DRAIN_ENDED}
+
+
+def _begins(one: Disruption) -> bool:
+    """Whether the request takes a serving VM out of service, for work that counts against the budget."""
+    is_serving = all(one.vm.name in moment.serving for moment in one.moments)
+    is_work = one.reason in REPLACED and all(map(_is_working, one.marks))
+    return is_work and one.was_healthy and is_serving and one.action is not Action.UPDATE
+
+
+def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are out of service at a time, for all reasons together."""
+    others = [vm.name for vm in _in_progress(truth, one)] if _begins(one) else []
+    if not others:
+        return
+    # A drain that began under an earlier spec is completed.
+    specs = truth.world.specs_of(one.fleet.ref) if one.fleet.drain else [one.fleet]
+    limits = [limits_of(spec, None) for spec in specs]
+    budget = 1 if one.fleet.quorum else max(found.surge + found.missing for found in limits)
+    if len(others) >= budget:
+        yield f"{one}: {others} are out of service, and the budget is {budget}"
+
+
+def one_zone_at_a_time(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I11: no serving VM is taken out of service while one in another zone is."""
+    others = _in_progress(truth, one) if _begins(one) else []
+    elsewhere = [vm.name for vm in others if vm.zone != one.vm.zone]
+    if elsewhere and one.vm.name in truth.disrupted:
+        yield f"{one}: {elsewhere} in another zone are out of service"
+
+
+def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I30: with ``drain``, a healthy VM is deleted or restarted only without traffic, after its hooks or its timeout.
+
+    With ``onFailure: Continue`` the timeout is enough if Azure has refused to read or change the backend pool.
+    """
+    drain, name = one.fleet.drain, one.vm.name
+    if not (drain and one.was_healthy) or one.action in {Action.DRAIN, Action.UPDATE, Action.START}:
+        return
+    waited = truth.world.now - truth.drains_begun.get(name, truth.world.now)
+    is_over = waited >= 60 * drain.timeout_minutes
+    is_down = any(moment.vms[name].down_in for moment in one.moments)
+    may_skip = truth.world.pool_was_refused and (bool(drain.hooks) or (is_over and not drain.waits))
+    if not (is_down or may_skip):
+        yield f"{one}: it still gets new connections"
+    elif not drain.hooks and not is_over:
+        yield f"{one}: its connections had {waited:.0f} s to end"
+    elif drain.hooks and not truth.world.hooks.drained.get(name) and (drain.waits or not is_over):
+        yield f"{one}: its hook is not done after {waited:.0f} s"
+
+
+def stopped_vms_are_left_alone(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I33: a VM that a person has stopped is not started, changed or replaced, unless a person asks for it."""
+    is_known = truth.stopped.get(one.vm.name, float("inf")) < one.moments[0].at
+    is_off = one.vm.life.phase in _OFF
+    if is_known and is_off and one.reason not in {"Asked", "ScaleIn"}:
+        yield f"{one}: a person has stopped it"
+
+
+def begins_in_window(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+    """I34: a healthy VM is drained, restarted, changed or deleted only in a window, except by a rollback or a command."""
+    is_closed = all(truth.world.lifecycle.is_closed(moment.at) for moment in one.moments)
+    if not (is_closed and one.was_healthy and one.reason in SCHEDULED):
+        return
+    rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
+    is_rollback = one.reason == "Drifted" and any(r.state is State.ROLLED_BACK for r in rollouts)
+    if not is_rollback and not any(mark.drained_at or mark.acted_at for mark in one.marks):
+        yield f"{one}: the windows are closed"
+
+
+CHECKS = (
+    ("I33", stopped_vms_are_left_alone),
+    ("I28", one_victim_for_one_reason),
+    ("I27", floor_is_kept),
+    ("I29", budget_is_kept),
+    ("I11", one_zone_at_a_time),
+    ("I30", drained_first),
+    ("I34", begins_in_window),
+)

@@ -1,0 +1,139 @@
+"""How a lifecycle world must end: all work is done, or the rollout has stopped for a true reason that is reported."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model import tags
+from controller.core.model.reasons import Reason
+from controller.core.records.progress import Pause, State
+from controller.core.report.status import ConditionStatus
+from controller.spec.values import Action, OnFailure
+from providers.simulated.model.lifecycle import Phase
+from providers.simulated.model.scenario import TemplateOutcome
+from tests.harness.simulation.lifecycle.settings import Event
+from tests.harness.simulation.lifecycle.truth import pool_of, version_in, version_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.records.progress import Progress
+    from controller.spec.values import Fleet, Pool
+    from providers.simulated.model.records import InstanceRecord
+    from tests.harness.simulation.lifecycle.settings import Version
+    from tests.harness.simulation.lifecycle.truth import Moment
+    from tests.harness.simulation.lifecycle.world import LifecycleWorld
+
+_OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
+
+
+def left_by_people(world: LifecycleWorld, now: Moment) -> set[str]:
+    """Return the VMs that people have stopped or drained."""
+    asked = {name for name, action in world.checker.asked if action is Action.DRAIN}
+    drained = {name for name in asked & now.marks.keys() if now.marks[name].is_by_person}
+    stopped = world.checker.stopped.keys() & now.vms.keys()
+    return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
+
+
+def without_traffic(world: LifecycleWorld, now: Moment) -> Iterator[str]:
+    """I31: in the end every healthy VM gets traffic, unless a person has drained it."""
+    for name in sorted((now.drained & now.healthy) - left_by_people(world, now)):
+        yield f"{name} is healthy and gets no traffic"
+
+
+def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
+    """I20, I35: each pool has its VMs, which serve and run the template of the spec, or a working one after a rollback."""
+    left = left_by_people(world, now)
+    for pool in fleet.pools:
+        vms = {name: one for name, one in now.vms.items() if pool_of(fleet, one) is pool}
+        progress = now.rollout(pool)
+        if progress is None or (progress.state is State.ROLLING and _can_prove(pool, vms, left)):
+            yield "I35", f"the rollout of {fleet.name} has not ended: {progress and progress.text}"
+            continue
+        for name in sorted(vms.keys() - left):
+            version = version_of(vms[name])
+            is_wanted = version == version_in(pool)
+            if progress.state is State.DONE and not is_wanted:
+                yield "I35", f"the rollout is done, but {name} runs {version}"
+            elif progress.state is State.ROLLED_BACK and is_wanted and not progress.is_undone:
+                yield "I36", f"the rollout was rolled back, but {name} runs {version}"
+            elif name not in now.healthy:
+                yield "I36" if _outcomes(world, version) else "I20", f"{name} does not serve"
+        if len(vms) != pool.replicas:
+            yield "I20", f"{fleet.name} wants {pool.replicas} and has {sorted(vms)}"
+    if ":" in world.checker.tags_of(fleet.ref).get(tags.OPERATIONS, ""):
+        yield "I20", f"the operations of {fleet.name} are not complete"
+
+
+def _can_prove(pool: Pool, vms: dict[str, object], left: set[str]) -> bool:
+    """Whether a pool has VMs to try a template on. Otherwise its rollout waits for them."""
+    return pool.replicas > 0 and bool(vms.keys() - left)
+
+
+def _outcomes(world: LifecycleWorld, version: Version) -> set[TemplateOutcome]:
+    bad = world.events.bad
+    return {bad[part] for part in (version.image, version.user_data) if part in bad}
+
+
+def bad_template_is_not_proven(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[str]:
+    """I36: the rollout of a template whose VMs never become healthy is never done."""
+    for pool in fleet.pools:
+        progress = now.rollout(pool)
+        is_bad = TemplateOutcome.NEVER_HEALTHY in _outcomes(world, version_in(pool))
+        runs_it = any(version_of(one) == version_in(pool) for one in now.vms.values())
+        is_done = progress is not None and progress.state is State.DONE and pool.replicas
+        if is_bad and runs_it and is_done and fleet.ref.name not in world.checker.wiped:
+            yield f"the rollout of {version_in(pool)} is done, although no VM works with it"
+
+
+def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
+    """Return what truly keeps a fleet from its spec until a person acts; empty if nothing does."""
+    for pool in fleet.pools:
+        progress = now.rollout(pool)
+        if progress and progress.pause and _is_cause(world, fleet, progress):
+            return f"paused: {progress.pause.name.lower().replace('_', ' ')}"
+    broken = [now.vms[name] for name in now.vms.keys() - now.healthy]
+    outcomes = {found for one in broken for found in _outcomes(world, version_of(one))}
+    if outcomes and (world.has_proven_bad_template or fleet.ref.name in world.checker.wiped):
+        return "no working template is on record"
+    for name, mark in now.marks.items():
+        if name in now.vms and mark.reason is Reason.ASKED and mark.action is not Action.REPLACE:
+            is_needed = pool_of(fleet, now.vms[name]).replicas == 1
+            if is_needed and name in now.serving:
+                return "a request for the only VM of a pool"
+    return "people have taken VMs out of service" if left_by_people(world, now) else ""
+
+
+def _is_cause(world: LifecycleWorld, fleet: Fleet, progress: Progress) -> bool:
+    happened, has_failures = world.events.happened, bool(world.checker.seen_unhealthy)
+    has_failures |= bool(world.record.sometimes["deleted as FailedCreate"])
+    match progress.pause:
+        case Pause.ASKED:
+            return Event.PAUSE in happened
+        case Pause.FAILED:
+            is_asked = fleet.update.on_failure is OnFailure.PAUSE
+            return has_failures and (is_asked or progress.good == progress.target)
+        case Pause.TEMPLATE_UNKNOWN:
+            return has_failures and world.may_lack_templates
+        case Pause.NEEDS_REPLACEMENT:
+            return Event.REFUSED_DATA in happened
+    return progress.pause is Pause.ROLLBACK_FAILED and has_failures
+
+
+def says_why(world: LifecycleWorld, fleet: Fleet) -> bool:
+    """I35: whether a daemon reports that the fleet does not match its spec, and what each unfinished rollout waits for."""
+    for state in world.states_of(fleet.ref):
+        plan, history = state.report and state.report.plan, state.condition_history
+        if plan and history:
+            ready = history.condition("Ready")
+            unended = [one for one in plan.rollouts if one.state in {"Rolling", "Paused"}]
+            waiting = {one.pool for one in plan.disruptions if one.waits}
+            is_named = all(one.waits or one.pool in waiting or not one.desired for one in unended)
+            if is_named and (unended or waiting or ready.status is not ConditionStatus.TRUE):
+                return True
+    return False
+
+
+def is_bad(world: LifecycleWorld, one: InstanceRecord) -> bool:
+    """Whether a VM has a template that does not work, now or later."""
+    return bool(_outcomes(world, version_of(one)))

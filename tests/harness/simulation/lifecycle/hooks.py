@@ -1,0 +1,59 @@
+"""The operator's hooks in a lifecycle world, and what they have done to the VMs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
+from tests.harness.simulation.event_loop import pass_time
+from tests.harness.simulation.lifecycle.settings import Hooks
+from tests.harness.simulation.options import Fault
+from tests.harness.simulation.process import PROCESS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.model.hooks import HookCall
+    from controller.spec.values import Fleet
+    from tests.harness.simulation.world import World
+
+_SLOW_SECONDS = 100.0
+
+
+class SimulatedHooks:
+    """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and whether it has answered done."""
+
+    def __init__(self, world: World, kind: Hooks) -> None:
+        self._world = world
+        self._kind = kind
+        self._first_calls: dict[str, float] = {}
+        self.drained: dict[str, bool] = {}
+
+    async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
+        """Make the calls. The process may be killed before it gets the answers."""
+        world, process = self._world, PROCESS.get()
+        assert process is not None
+        await process.checkpoint()
+        results = [self._result(fleet, one) for one in calls]
+        is_slow = world.faults_enabled and self._kind is Hooks.SLOW
+        await pass_time(world.rng.uniform(0.1, 19 if is_slow else 1))
+        await process.checkpoint()
+        world.maybe_kill(process, Fault.CRASH_ANSWERED)
+        now = world.region.clock.now
+        return tuple(HookAnswer(*pair, now) for pair in zip(calls, results, strict=True))
+
+    def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
+        world, result = self._world, HookResult.DONE
+        waited = world.now - self._first_calls.setdefault(f"{fleet.name} {call.id}", world.now)
+        kind = self._kind if world.faults_enabled else Hooks.DONE
+        if kind is Hooks.SLOW and waited < _SLOW_SECONDS:
+            result = HookResult.PENDING
+        elif kind is Hooks.FAILING or (kind is Hooks.FLAKY and world.rng.random() < 0.5):
+            result = HookResult.FAILED
+        if call.phase is HookPhase.DRAIN:
+            self.drained[call.member] = result is HookResult.DONE
+        elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
+            self.drained.pop(call.member, None)
+        world.record.hit(f"hook {call.phase} {result}")
+        world.record.line(world.now, "hook", call.phase, call.member, result)
+        return result
