@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.web.fleet_health import HealthLevel, accepted_in, health_of
+from controller.web.rollout_picture import rollout_pictures
 from controller.web.svg import draw
 from controller.web.zone_cells import lanes_of
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.engine.reconcile.pass_report import PassReport
     from controller.web.fleet_health import FleetHealth
+    from controller.web.rollout_picture import RolloutPicture
     from controller.web.svg import Picture
     from controller.web.zone_cells import Lane
 
@@ -52,6 +54,7 @@ class FleetCard:
     health: FleetHealth
     lanes: tuple[Lane, ...]
     pictures: tuple[Picture, ...]
+    rollouts: tuple[RolloutPicture, ...] = ()
 
     @property
     def name(self) -> str:
@@ -100,6 +103,12 @@ class FleetCard:
         return any(len(lane.cells) > MAX_LINKED_CELLS for lane in self.lanes)
 
     @property
+    def is_skewed(self) -> bool:
+        """Whether the skew exceeds its maximum, and not only while VMs are replaced."""
+        conditions = self.status.conditions if self.status else ()
+        return any(one.reason == "SkewExceeded" for one in conditions)
+
+    @property
     def stale(self) -> bool:
         """Whether the picture is older than the last pass."""
         return self.last_plan_report is not None and self.last_plan_report is not self.report
@@ -123,9 +132,11 @@ class CardCache:
         drawing = self._drawings.get(state.key)
         if drawing is None or not drawing.is_current(state):
             lanes = _lanes(state)
-            drawing = _Drawing(state.last_plan_report, state.accepted_spec, lanes, draw(lanes))
+            drawing = _Drawing(
+                state.last_plan_report, state.accepted_spec, lanes, draw(lanes), _rollouts(state)
+            )
             self._drawings[state.key] = drawing
-        return FleetCard(state, health_of(state), drawing.lanes, drawing.pictures)
+        return FleetCard(state, health_of(state), drawing.lanes, drawing.pictures, drawing.rollouts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +147,7 @@ class _Drawing:
     accepted_spec: AcceptedSpec
     lanes: tuple[Lane, ...]
     pictures: tuple[Picture, ...]
+    rollouts: tuple[RolloutPicture, ...]
 
     def is_current(self, state: FleetState) -> bool:
         return (
@@ -185,3 +197,10 @@ def _lanes(state: FleetState) -> tuple[Lane, ...]:
     if observed_fleet is None or plan is None:
         return ()
     return lanes_of(observed_fleet, plan, accepted_in(state.last_plan_report))
+
+
+def _rollouts(state: FleetState) -> tuple[RolloutPicture, ...]:
+    observed_fleet, report = observed_fleet_of(state), state.last_plan_report
+    if observed_fleet is None or report is None or report.plan is None:
+        return ()
+    return rollout_pictures(observed_fleet, report.plan, accepted_in(report))

@@ -10,7 +10,7 @@ from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.report.phrases import until_approved
 from controller.core.report.rollout_notes import describe_all
-from controller.core.report.spec_match import will_change
+from controller.core.report.spec_match import DRAINED, ROLLED_BACK, will_change
 from controller.core.report.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.pass_report import Verdict
@@ -53,6 +53,13 @@ SYMBOLS = {
     HealthLevel.SUSPENDED: "‖",
 }
 """Shown beside the status, so that the level does not depend on colour alone."""
+
+_REMEDIES = {
+    ROLLOUT_STUCK: "correct or undo the edit of the spec, or repair the VMs that do not serve; `evenkeel rollout resume` ends a pause",
+    REPLACEMENT_STUCK: "repair the new VM, or withdraw the request with `evenkeel replace --cancel`",
+    DRAINED: "put the VMs back into service with `evenkeel drain --cancel`",
+    "ImageMissing": "edit the template, so that it names an image that works",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +125,10 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
     if stalled is not None and stalled.status is ConditionStatus.TRUE:
         next_step = "no changes until this is resolved"
         remedy = _remedy(stalled.reason)
-        return FleetHealth(HealthLevel.ERROR, "Stalled", stalled.message, remedy, next_step)
+        status = "Rolled back" if stalled.reason == ROLLED_BACK else "Stalled"
+        # Scaling and repairs continue, with the earlier template.
+        next_step = "" if stalled.reason == ROLLED_BACK else next_step
+        return FleetHealth(HealthLevel.ERROR, status, stalled.message, remedy, next_step)
     if report.error_messages:
         status = "Throttled" if report.verdict is Verdict.THROTTLED else "Request failed"
         return FleetHealth(HealthLevel.WARNING, status, report.error_messages[0])
@@ -164,6 +174,8 @@ def _progress(state: FleetState, plan: Plan) -> FleetHealth:
         message = changes or rollout or replacements
         return FleetHealth(HealthLevel.WARNING, "Not reconciled", message, next_step=next_step)
     if rollout and will_change(plan):
+        if any(one.is_rolled_back for one in plan.rollouts):
+            return FleetHealth(HealthLevel.WARNING, "Rolling back", rollout, next_step=changes)
         return FleetHealth(HealthLevel.PROGRESSING, "Rolling out", rollout, next_step=changes)
     if changes:
         return FleetHealth(HealthLevel.PROGRESSING, "Reconciling", changes)
@@ -203,11 +215,7 @@ def _changes(state: FleetState, plan: Plan) -> str:
 
 def _remedy(reason: str) -> str:
     """Return the remedy for the reason of a condition; empty if none is known."""
-    if reason == ROLLOUT_STUCK:
-        return "repair the VMs that do not serve, or undo the edit of the spec"
-    if reason == REPLACEMENT_STUCK:
-        return "repair the new VM, or withdraw the request with `evenkeel replace --cancel`"
-    return PREVENTED[Prevented(reason)] if reason in set(Prevented) else ""
+    return PREVENTED[Prevented(reason)] if reason in set(Prevented) else _REMEDIES.get(reason, "")
 
 
 def _condition(state: FleetState, name: str) -> Condition | None:

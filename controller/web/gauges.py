@@ -64,6 +64,8 @@ class StateCollector(Collector):
         yield _instances(held)
         yield _conditions(held)
         yield _blocked(held)
+        yield from _rollouts(held)
+        yield _disruptions(held)
 
 
 def _daemon(view: StateSnapshot, waiting: int, working: int) -> Iterator[Metric]:
@@ -225,6 +227,57 @@ def _blocked(fleets: _Fleets) -> Metric:
         counts = Counted(str(one.reason) for one in plan.blocked) if plan else Counted[str]()
         for reason, count in sorted(counts.items()):
             family.add_metric([label, reason], count)
+    return family
+
+
+def _rollouts(fleets: _Fleets) -> Iterator[Metric]:
+    def by_pool(name: str, description: str, *labels: str) -> GaugeMetricFamily:
+        return GaugeMetricFamily(name, description, labels=["fleet", "pool", *labels])
+
+    states = by_pool(
+        "evenkeel_rollout_state", "1 for the state of the pool's rollout.", "state", "cause"
+    )
+    updated = by_pool(
+        "evenkeel_rollout_updated_instances",
+        "VMs with the template that the rollout, or the rollback, gives them.",
+    )
+    outdated = by_pool("evenkeel_rollout_outdated_instances", "VMs with another template.")
+    failed = by_pool(
+        "evenkeel_rollout_failed_instances", "New VMs that have failed in the rollout."
+    )
+    step = by_pool("evenkeel_rollout_step", "The present step of the rollout, from 1.")
+    steps = by_pool("evenkeel_rollout_steps", "Steps of the rollout.")
+    stuck = by_pool(
+        "evenkeel_rollout_stuck", "1 if the rollout does not continue without a person."
+    )
+    for label, state in fleets:
+        plan = state.last_plan_report.plan if state.last_plan_report else None
+        for one in plan.rollouts if plan else ():
+            labels = [label, one.pool]
+            states.add_metric([*labels, one.state, one.cause], 1)
+            updated.add_metric(labels, one.updated)
+            outdated.add_metric(labels, one.outdated)
+            failed.add_metric(labels, one.failed)
+            step.add_metric(labels, one.step)
+            steps.add_metric(labels, one.steps)
+            stuck.add_metric(labels, one.stuck)
+    yield from (states, updated, outdated, failed, step, steps, stuck)
+
+
+def _disruptions(fleets: _Fleets) -> Metric:
+    family = GaugeMetricFamily(
+        "evenkeel_fleet_disruptions",
+        "VMs that are to be replaced, drained, restarted or updated, by reason, stage and what they wait for.",
+        labels=["fleet", "reason", "stage", "waits"],
+    )
+    for label, state in fleets:
+        plan = state.last_plan_report.plan if state.last_plan_report else None
+        counts = Counted(
+            (str(one.reason), str(one.stage), str(one.waits.reason) if one.waits else "")
+            for one in (plan.disruptions if plan else ())
+        )
+        for labels, count in sorted(counts.items()):
+            family.add_metric([label, *labels], count)
     return family
 
 

@@ -10,10 +10,14 @@ from typing import TYPE_CHECKING
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Reason
+from controller.core.report import rollout_notes
 from controller.engine.reconcile.outcome import Verb
 from controller.formats.redact import redact_text
 from controller.formats.text import whole_seconds
 from controller.formats.views.age import age, human_duration
+from controller.formats.views.disruption_rows import change_sentences
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,
@@ -25,13 +29,13 @@ from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
     has_later_changes,
-    notes_of,
     rows_of,
     spread_sentence,
 )
 from controller.web import svg
 from controller.web.fleet_cards import CardCache, headline, observed_fleet_of, with_problems
 from controller.web.fleet_health import SYMBOLS
+from controller.web.rollout_picture import LOOKS
 from controller.web.zone_cells import LABELS, kinds_in
 from providers.moved import forward
 
@@ -39,9 +43,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from datetime import datetime
 
+    from controller.core.model.steps import Plan
     from controller.core.report.event_log import LoggedEvent
     from controller.core.report.status import Condition
     from controller.engine.daemon.state_store import StateSnapshot
+    from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.instance_facts import InstanceFacts
     from controller.formats.views.plan_rows import Row
     from controller.web.fleet_cards import FleetCard
@@ -127,7 +133,8 @@ class Pages:
         card = self._find(view, name)
         plan, observed_fleet = card.plan, observed_fleet_of(card.state)
         instances = instances_of(observed_fleet) if observed_fleet else ()
-        rows = rows_of(PlanView(plan, observed_fleet)) if plan else ()
+        shown = PlanView(plan, observed_fleet) if plan else None
+        rows = rows_of(shown) if shown else ()
         message = card.health.message
         return self._render(
             "fleet.html",
@@ -141,7 +148,10 @@ class Pages:
             continues=plan is not None and has_later_changes(plan),
             accepted=[row for row in rows if _is_accepted(row, card)],
             blocked=_unless_shown(blocked_sentences(plan), message) if plan else [],
-            notes=_unless_shown(notes_of(plan), message) if plan else [],
+            notes=_unless_shown(_notes(shown), message) if shown else [],
+            work=_other_work(shown) if shown else [],
+            looks=LOOKS,
+            is_pictured=plan is not None and _is_pictured(plan, message),
             errors=_unless_shown(card.report.error_messages, message) if card.report else [],
             spread=spread_sentence(plan.spread) if plan else "",
             conditions=[(one, _is_shown(one, card)) for one in card.state.conditions],
@@ -228,6 +238,28 @@ def _is_accepted(row: Row, card: FleetCard) -> bool:
     )
 
 
+def _is_pictured(plan: Plan, message: str) -> bool:
+    """Return whether the pictures of the rollouts say all that the message at the top of the page does."""
+    return bool(message) and message == rollout_notes.describe_all(plan)
+
+
+def _notes(view: PlanView) -> list[str]:
+    """Return the notes without those that the pictures of the rollouts show."""
+    plan = view.plan
+    starts = (rollout_notes.describe(one).partition("; ")[0] for one in plan.rollouts)
+    pictured = (*filter(None, starts), *change_sentences(plan))
+    return [note for note in view.notes if not note.startswith(pictured)]
+
+
+def _other_work(view: PlanView) -> list[DisruptionRow]:
+    """Return the work on VMs, without the old VMs that only wait for their turn in a rollout."""
+    return [
+        row
+        for row in view.disruptions
+        if row.stage is not Stage.PENDING or row.reason is not Reason.DRIFTED or row.is_own
+    ]
+
+
 def _unless_shown(sentences: Iterable[str], message: str) -> list[str]:
     """Return the sentences that the message at the top of the page does not already contain."""
     return [sentence for sentence in sentences if sentence not in message]
@@ -259,9 +291,7 @@ def _card_matches(card: FleetCard, query: str) -> bool:
 def _instance_matches(one: InstanceFacts, query: str) -> bool:
     """Return whether a VM's row matches, by the same rule as the script of the page."""
     place = place_of(one.zone, one.fault_domain)
-    return _matches(
-        query, (one.name, place, one.size, one.priority, str(one.phase), deletable(one))
-    )
+    return _matches(query, (one.name, place, one.size, one.priority, one.state, deletable(one)))
 
 
 def _matches(query: str, texts: Iterable[str]) -> bool:

@@ -28,6 +28,7 @@ _SHAPES: Mapping[CellKind, str] = {
     CellKind.LOCKED: "h8v8h-8zm3 2v4h2v-4z",
     CellKind.HELD: "m4 0l4 4-4 4-4-4z",
     CellKind.NOT_READY: "m1 1l6 6m0-6l-6 6",
+    CellKind.DRAINED: "h8l-4 8z",
     CellKind.NEW_REGULAR: "m1 1h6v6h-6z",
     CellKind.NEW_SPOT: "m1 4a3 3 0 1 0 6 0a3 3 0 1 0-6 0z",
     CellKind.TO_CREATE: "m4 1v6m-3-3h6",

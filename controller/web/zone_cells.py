@@ -28,6 +28,7 @@ class CellKind(StrEnum):
     LOCKED = VmKind.LOCKED
     HELD = VmKind.HELD
     NOT_READY = VmKind.NOT_READY
+    DRAINED = VmKind.DRAINED
     NEW_REGULAR = VmKind.NEW_REGULAR
     NEW_SPOT = VmKind.NEW_SPOT
     TO_CREATE = "to-create"
@@ -42,6 +43,7 @@ LABELS: Mapping[CellKind, str] = {
     CellKind.LOCKED: "locked",
     CellKind.HELD: "held or protected",
     CellKind.NOT_READY: "failed, stopped or unhealthy",
+    CellKind.DRAINED: "drained or restarting",
     CellKind.NEW_REGULAR: "Regular, being created",
     CellKind.NEW_SPOT: "Spot, being created",
     CellKind.TO_CREATE: "to be created",

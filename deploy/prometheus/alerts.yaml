@@ -50,6 +50,34 @@ groups:
         annotations:
           summary: 'Fleet {{ $labels.fleet }} has had too few running VMs for 30 minutes; {{ $value }} are missing.'
           runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelInstancesMissing.md
+      - alert: EvenkeelRolledBack
+        expr: max by (job, namespace, fleet) (evenkeel_rollout_state{state="RolledBack", cause!=""}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The rollout of fleet {{ $labels.fleet }} has failed and is rolled back.'
+          runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolledBack.md
+      - alert: EvenkeelRolloutPaused
+        expr: max by (job, namespace, fleet) (evenkeel_rollout_state{state="Paused", cause=""}) == 1
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The rollout of fleet {{ $labels.fleet }} has been paused for a day.'
+          runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutPaused.md
+      - alert: EvenkeelRolloutStuck
+        expr: max by (job, namespace, fleet) (evenkeel_rollout_stuck) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The rollout of fleet {{ $labels.fleet }} does not continue without a person.'
+          runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutStuck.md
+      - alert: EvenkeelDrainStuck
+        expr: sum by (job, namespace, fleet) (evenkeel_fleet_disruptions{waits="DrainStuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A drain in fleet {{ $labels.fleet }} does not end.'
+          runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelDrainStuck.md
       - alert: EvenkeelFleetNotSeen
         expr: max by (job, namespace, fleet) (evenkeel_fleet_failures) >= 5
         for: 10m

@@ -243,3 +243,47 @@ tests:
       - expr: count(max by (job, namespace, source) (evenkeel_source_good) == 0) or vector(0)
         eval_time: 10m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: rollouts and drains that need a person, beside an undone rollout and an ordinary drain
+    interval: 1m
+    input_series:
+      - {series: 'evenkeel_rollout_state{fleet="web", state="RolledBack", cause="Failed", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
+      - {series: 'evenkeel_rollout_state{fleet="api", state="RolledBack", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
+      - {series: 'evenkeel_rollout_state{fleet="mail", state="Paused", instance="a", job="evenkeel", namespace="prod"}', values: 1x1450}
+      - {series: 'evenkeel_rollout_state{fleet="queue", state="Paused", cause="Failed", instance="a", job="evenkeel", namespace="prod"}', values: 1x1450}
+      - {series: 'evenkeel_rollout_stuck{fleet="queue", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
+      - {series: 'evenkeel_rollout_stuck{fleet="mail", instance="a", job="evenkeel", namespace="prod"}', values: 0x30}
+      - {series: 'evenkeel_fleet_disruptions{fleet="db", reason="Drifted", stage="Draining", waits="DrainStuck", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
+      - {series: 'evenkeel_fleet_disruptions{fleet="web", reason="Drifted", stage="Draining", waits="Draining", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: EvenkeelRolledBack, eval_time: 0m, exp_alerts: []}
+      - alertname: EvenkeelRolledBack
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web}
+            exp_annotations:
+              summary: The rollout of fleet web has failed and is rolled back.
+              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolledBack.md
+      - {alertname: EvenkeelRolloutPaused, eval_time: 23h, exp_alerts: []}
+      - alertname: EvenkeelRolloutPaused
+        eval_time: 1445m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: mail}
+            exp_annotations:
+              summary: The rollout of fleet mail has been paused for a day.
+              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutPaused.md
+      - {alertname: EvenkeelRolloutStuck, eval_time: 9m, exp_alerts: []}
+      - alertname: EvenkeelRolloutStuck
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: queue}
+            exp_annotations:
+              summary: The rollout of fleet queue does not continue without a person.
+              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutStuck.md
+      - {alertname: EvenkeelDrainStuck, eval_time: 9m, exp_alerts: []}
+      - alertname: EvenkeelDrainStuck
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: db}
+            exp_annotations:
+              summary: A drain in fleet db does not end.
+              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelDrainStuck.md

@@ -24,9 +24,11 @@ pytestmark = pytest.mark.slow(seconds=0.4)
 RULES = ROOT / "deploy" / "prometheus"
 DASHBOARD = ROOT / "deploy" / "grafana" / "evenkeel.json"
 EMPTY_PANELS = {
-    "max by (job, namespace, fleet) (evenkeel_fleet_skew - evenkeel_fleet_allowed_skew) > 0"
+    "max by (job, namespace, fleet) (evenkeel_fleet_skew - evenkeel_fleet_allowed_skew) > 0",
+    "max by (job, namespace, fleet, pool) (evenkeel_rollout_outdated_instances)",
+    "max by (job, namespace, fleet, reason, stage, waits) (evenkeel_fleet_disruptions)",
 }
-"""Panels without data in this test: no fleet exceeds its maxSkew."""
+"""Panels without data in this test: no fleet exceeds its maxSkew, and none has a rollout."""
 _LOCKED = f"""\
 apiVersion: evenkeel/v1alpha1
 kind: Scenario
@@ -123,7 +125,7 @@ def classic(text: str) -> str:
 
 @pytest.mark.slow
 def test_panels_have_data(daemon_url: str, tmp_path: Path) -> None:
-    """After five scrapes of a running daemon, Prometheus has data for all panels but one, and two alerts fire."""
+    """After five scrapes of a running daemon, Prometheus has data for all panels but three, and two alerts fire."""
     with scraping(daemon_url, tmp_path) as prometheus:
         prometheus.wait(5)
         shown = {expression: prometheus.query(expression) for expression in panels()}

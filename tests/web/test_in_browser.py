@@ -11,6 +11,7 @@ from controller.core.desired.accepted_specs import Freeze, FreezeReason
 from controller.spec.values import Spot
 from tests.harness.fakes.browser import Chromium, running_chromium, served, violations
 from tests.harness.thorough import one_in
+from tests.web.lifecycle_setup import Lifecycle
 from tests.web.region_clock import SteppedClock
 from tests.web.state_setup import StateSetup, mixed_fleets, named_fleet
 
@@ -59,6 +60,25 @@ def test_pages_are_accessible(chromium: Chromium, size: str) -> None:
                     )
                     assert await violations(page) == [], path
                     assert await overflow(page) == 0, path
+
+    chromium.run(check())
+
+
+@pytest.mark.parametrize("size", one_in(4, list(SIZES)))
+def test_rollout_is_accessible(chromium: Chromium, size: str) -> None:
+    """On the page of a fleet that rolls out, axe-core reports nothing, and nothing scrolls sideways."""
+    setup = Lifecycle(update={}, drain={"timeoutMinutes": 5})
+    setup.edit("2.0.0")
+    setup.until(lambda plan: plan.traffic)
+
+    async def check() -> None:
+        async with (
+            served(setup, SteppedClock(setup)) as address,
+            chromium.opened(f"{address}/fleets/web", **SIZES[size]) as page,
+        ):
+            assert await page.locator("a.tile").count() == 4
+            assert await violations(page) == []
+            assert await overflow(page) == 0
 
     chromium.run(check())
 

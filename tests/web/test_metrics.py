@@ -13,8 +13,10 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
 from controller.core.desired.accepted_specs import Freeze, FreezeReason
 from controller.engine.reconcile.pass_report import Incident
+from controller.spec.values import SizeChoice
 from controller.web.metrics import Metrics, MetricsSnapshot
 from tests.deploy.yaml_files import documents
+from tests.harness.builders import D2AS
 from tests.harness.source_files import ROOT
 from tests.web.state_setup import StateSetup, mixed_fleets, named_fleet
 
@@ -38,6 +40,11 @@ def metrics_of(setup: StateSetup) -> Metrics:
 def all_metrics() -> Metrics:
     """Return metrics in which each has a sample: fleets in all states, and a pass with an internal error."""
     setup = mixed_fleets()
+    rolling = named_fleet("rolling", 1)
+    rolling = replace(rolling, update=replace(rolling.update, rolling=True))
+    setup.converge(rolling)
+    larger = replace(rolling.pools[0], sizes=(SizeChoice(D2AS, 0),))
+    setup.run_pass(replace(rolling, pools=(larger,)))
     metrics = metrics_of(setup)
     state = setup.store.view().fleets[0]
     assert state.report is not None

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.cli.options.suggested_command import suggested_command
-from controller.cli.output.plan_text import approval_lines, instance_lines
+from controller.cli.output.plan_text import approval_lines, disruption_lines, instance_lines
 from controller.cli.output.zone_picture import current_rows, draw
 from controller.cli.terminal.columns import pad, print_columns
 from controller.cli.terminal.screen import Paint
@@ -22,7 +22,6 @@ from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
     has_later_changes,
-    notes_of,
     rows_of,
     spread_sentence,
 )
@@ -87,6 +86,7 @@ def sections_of(
         printed[plan.approval.why] = "see Blocked"
     if fleet_view.observed_fleet.fleet.suspended and not frozen:
         printed[SUSPENDED_FLEET] = "see Blocked"
+    work = disruption_lines(PlanView(plan, fleet_view.observed_fleet), screen)
     return (
         ("Spec", _spec(fleet_view.observed_fleet.fleet, screen)),
         ("Status", _status(fleet_view, screen, frozen=bool(frozen))),
@@ -97,6 +97,7 @@ def sections_of(
         ),
         ("Blocked", _blocked(fleet_view, screen, command, frozen=bool(frozen))),
         ("Plan", _plan(fleet_view, screen, printed)),
+        *([("Work on VMs", work)] if work else []),
         ("Instances", _instances(fleet_view, screen, all_instances)),
     )
 
@@ -213,10 +214,11 @@ def _blocked(fleet_view: FleetView, screen: Screen, command: str, *, frozen: boo
 
 
 def _plan(fleet_view: FleetView, screen: Screen, printed: Mapping[str, str]) -> list[str]:
-    lines = instance_lines(rows_of(PlanView(fleet_view.plan, fleet_view.observed_fleet)), screen)
+    view = PlanView(fleet_view.plan, fleet_view.observed_fleet)
+    lines = instance_lines(rows_of(view), screen)
     notes = [
         screen.wrap(note, "        ", first="  Note: ")
-        for note in notes_of(fleet_view.plan)
+        for note in view.notes
         if note not in printed
     ]
     when = " in this pass" if has_later_changes(fleet_view.plan) else ""
@@ -241,7 +243,7 @@ def _instances(fleet_view: FleetView, screen: Screen, all_instances: str) -> lis
 
 def _row(facts: InstanceFacts, now: datetime) -> tuple[str, ...]:
     since = age(facts.created_at, now)
-    return (facts.name, facts.place, facts.size, facts.priority, facts.phase, facts.lock, since)
+    return (facts.name, facts.place, facts.size, facts.priority, facts.state, facts.lock, since)
 
 
 def _events(fleet_view: FleetView, screen: Screen) -> list[str]:

@@ -5,8 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.cli.output.describe_text import pairs
+from controller.cli.output.plan_text import disruption_lines
 from controller.core.model.phase import Phase
 from controller.core.model.reasons import Reason
+from controller.core.report.rollout_notes import TAGS_LOST, has_lost_tags
+from controller.formats.documents.disruption_entries import disruption_of, lifecycle_entries
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,
@@ -19,7 +22,6 @@ from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
     has_later_changes,
-    notes_of,
     rows_of,
 )
 
@@ -39,7 +41,8 @@ def explain_fleet_text(fleet_view: FleetView, screen: Screen, *, next_pass: str 
     """Explain the plan of a fleet, with the alternative to each choice. ``next_pass`` comes from the daemon."""
     plan = fleet_view.plan
     lines = [f"{plan.fleet}: {plan.desired} desired, {plan.observed} current."]
-    rows = rows_of(PlanView(plan, fleet_view.observed_fleet))
+    view = PlanView(plan, fleet_view.observed_fleet)
+    rows = rows_of(view)
     if not rows:
         lines.append(
             "No changes in this pass." if has_later_changes(plan) else "No changes planned."
@@ -52,7 +55,9 @@ def explain_fleet_text(fleet_view: FleetView, screen: Screen, *, next_pass: str 
         lines += [screen.wrap(text, "    ", first="  ! ") for text in blocked]
     if plan.approval and not plan.approval.given:
         lines += ["", screen.wrap(f"Waiting for approval: {plan.approval.why}", "  ", first="")]
-    notes = notes_of(plan)
+    if work := disruption_lines(view, screen):
+        lines += ["", "Work on VMs:", *work]
+    notes = [*_lost_tags(fleet_view), *view.notes]
     if notes:
         lines += ["", *(screen.wrap(note, "      ", first="Note: ") for note in notes)]
     return "\n".join([*lines, *_next_pass(next_pass, screen)]) + "\n"
@@ -72,6 +77,7 @@ def explain_instance_text(
             ("can be deleted", deletable_words(facts) if facts else ""),
             ("planned change", _planned(fleet_view, name, facts, row)),
             ("reason", row.why if row else _why_unchanged(fleet_view.plan, facts)),
+            ("stage", _stage(fleet_view.plan, facts)),
             ("alternative", row.runner_up if row else ""),
             ("alternative to", _alternative_to(fleet_view, name)),
         ],
@@ -103,18 +109,24 @@ def explain_document(fleet_view: FleetView, name: str | None) -> dict[str, Json]
     document: dict[str, Json] = {
         "fleet": fleet_view.plan.fleet,
         "blocked": list(blocked_sentences(fleet_view.plan, by_instance=True)),
-        "notes": list(fleet_view.plan.notes),
+        "notes": [*_lost_tags(fleet_view), *fleet_view.plan.notes],
         "lookAgainSeconds": fleet_view.plan.next_pass_seconds,
     }
     if name is None:
-        return document | {"steps": [_row_document(row) for row in rows]}
+        steps: dict[str, Json] = {"steps": [_row_document(row) for row in rows]}
+        return document | steps | lifecycle_entries(fleet_view.plan)
     facts, row = find_instance(fleet_view, name)
     return document | {
         "instance": facts.document() if facts else None,
         "mayBeDeleted": bool(facts and facts.owned and facts.obstacle is None),
         "rule": deletable_words(facts) if facts else None,
         "step": _row_document(row) if row else None,
+        **(disruption_of(fleet_view.plan, facts.name) if facts else {}),
     }
+
+
+def _lost_tags(fleet_view: FleetView) -> list[str]:
+    return [TAGS_LOST] if has_lost_tags(fleet_view.observed_fleet.observed) else []
 
 
 def _row_document(row: Row) -> dict[str, Json]:
@@ -144,7 +156,7 @@ def _identity(fleet_view: FleetView, facts: InstanceFacts | None, row: Row | Non
             return f"{name}: orphaned resource of a deleted VM of fleet {fleet}."
         return f"{name}: does not exist yet, planned for fleet {fleet}."
     place = place_of(facts.zone, facts.fault_domain) or "an unknown fault domain"
-    return f"{facts.name}: {facts.priority} {facts.size} in {place}, {facts.phase}, fleet {fleet}."
+    return f"{facts.name}: {facts.priority} {facts.size} in {place}, {facts.state}, fleet {fleet}."
 
 
 def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row: Row | None) -> str:
@@ -157,8 +169,19 @@ def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row:
     return "none, because its deletion is blocked" if blocked else "none"
 
 
+def _stage(plan: Plan, facts: InstanceFacts | None) -> str:
+    """How far the work on a VM is, with the words of the JSON output and the metrics."""
+    found = next((one for one in plan.disruptions if facts and one.instance == facts.name), None)
+    if found is None:
+        return ""
+    return f"{found.stage}; waits: {found.waits.reason}" if found.waits else found.stage
+
+
 def _why_unchanged(plan: Plan, facts: InstanceFacts | None) -> str:
-    """Advice for a VM that does not work and is not replaced; empty for all others."""
+    """Why a later pass changes a VM, or advice for one that does not work and is not replaced; empty for all others."""
+    for one in plan.disruptions:
+        if facts and one.instance == facts.name:
+            return f"{one.reason}: {one.why}"
     if facts is None or not facts.owned or facts.phase not in _NOT_REPAIRED:
         return ""
     if replacement_words(plan, facts):

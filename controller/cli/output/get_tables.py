@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.formats.views.age import UNKNOWN, age, last_seen
-from controller.formats.views.phrases import NONE, lock_word, place_word
+from controller.formats.views.phrases import NONE, lock_word, place_word, state_word
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -123,6 +123,10 @@ def _status(item: Item, now: datetime) -> str:
     return _field("status")(item, now) + (" (suspended)" if is_suspended else "")
 
 
+def _state(item: Item, now: datetime) -> str:
+    return state_word(_field("state")(item, now), out_of_service=bool(item.get("outOfService")))
+
+
 def _updated(item: Item, _now: datetime) -> str:
     return "yes" if item.get("updated") else "no"
 
@@ -157,7 +161,7 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
         Column("ZONE/FD", _place),
         Column("SIZE", _field("size")),
         Column("PRIORITY", _field("priority")),
-        Column("STATE", _field("state")),
+        Column("STATE", _state),
         Column("LOCK", _lock),
         Column("AGE", _age_of("createdAt")),
         Column("HEALTH", _field("health"), wide=True),

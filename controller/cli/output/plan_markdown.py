@@ -16,7 +16,6 @@ from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
     later_rows,
-    notes_of,
     rows_of,
     totals_of,
 )
@@ -26,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.core.model.steps import Approval, Plan
+    from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.plan_rows import Row, Unplanned
 
 _PAPER = Screen(colour=False, unicode=True)
@@ -124,21 +124,23 @@ def _size(blocks: Sequence[str]) -> int:
 
 def _fleet(view: PlanView, command: str, *, at_most: int | None = None) -> str:
     plan = view.plan
-    busy = bool(plan.steps or plan.later or plan.blocked or plan.released)
+    later = later_rows(view)
+    busy = bool(plan.steps or later or plan.blocked or plan.released)
     parts = [f"<details{' open' if busy else ''}><summary>{_summary(plan)}</summary>"]
     if view.observed_fleet:
         parts.append(_bullets(place_lines(view.observed_fleet.fleet), at_most))
     if plan.steps:
         parts.append(_table(rows_of(view), at_most))
-    if plan.later:
-        parts += ["In later passes:", _table(later_rows(view), at_most)]
+    if later:
+        parts += ["In later passes:", _table(later, at_most)]
     if busy:
         parts.append(_picture(view))
     if plan.blocked:
         parts.append("Blocked changes:")
         parts.append(_bullets(blocked_sentences(plan), at_most))
-    notes = notes_of(plan)
-    if notes:
+    if work := view.disruptions:
+        parts += ["Work on VMs:", _work_table(work, at_most)]
+    if notes := view.notes:
         parts.append(_bullets(notes, at_most))
     if plan.approval:
         parts.append(_approval(plan.approval, plan, command))
@@ -175,6 +177,17 @@ def _table(found: Sequence[Row], at_most: int | None) -> str:
         lines.append(f"| `{row.symbol}` | {cells} |")
     if at_most is not None and len(found) > at_most:
         lines.append(f"| | and {len(found) - at_most} more | | | | | |")
+    return "\n".join(lines)
+
+
+def _work_table(found: Sequence[DisruptionRow], at_most: int | None) -> str:
+    lines = ["| instances | action | reason | stage | waits for |", "|---|---|---|---|---|"]
+    for row in found[:at_most]:
+        waits = f"{row.waits}: {row.detail}" if row.waits else ""
+        cells = (row.subject, row.action, row.reason, row.stage, waits)
+        lines.append(f"| {' | '.join(map(_plain, cells))} |")
+    if at_most is not None and len(found) > at_most:
+        lines.append(f"| and {len(found) - at_most} more | | | | |")
     return "\n".join(lines)
 
 

@@ -109,6 +109,17 @@ def instance_lines(
     return lines
 
 
+def disruption_lines(view: PlanView, screen: Screen, *, indent: str = "  ") -> list[str]:
+    """Return the action, reason and stage of each group of VMs, with what it waits for below."""
+    lines: list[str] = []
+    for row in view.disruptions:
+        head = f"{row.subject}: {row.action} ({row.reason}), {row.stage}"
+        lines.append(screen.wrap(head, indent + "  ", first=indent))
+        if row.waits:
+            lines.append(screen.wrap(f"{row.waits}: {row.detail}", indent + "    "))
+    return lines
+
+
 def approval_lines(approval: Approval, view: PlanView, screen: Screen, command: str) -> list[str]:
     """Return what needs approval, and how to approve it: in the spec, or once with ``command`` if there is one."""
     if approval.given:
@@ -135,18 +146,21 @@ def approval_lines(approval: Approval, view: PlanView, screen: Screen, command: 
 def _fleet(view: PlanView, screen: Screen, command: str, *, verbose: bool) -> list[str]:
     plan = view.plan
     lines = [*fleet_head(view, screen), *_place(view, screen)]
-    if not (plan.steps or plan.later or plan.blocked):
+    later = plan_rows.later_rows(view)
+    if not (plan.steps or later or plan.blocked):
         unchanged = plan_rows.unchanged_title([view]).lower()
         lines.append(f"  {'no longer managed' if plan.released else unchanged}")
     if plan.steps:
         lines += ["", *instance_lines(rows_of(view), screen, verbose=verbose)]
-    if plan.later:
+    if later:
         lines += ["", "  In later passes:"]
-        lines += instance_lines(plan_rows.later_rows(view), screen, verbose=verbose)
+        lines += instance_lines(later, screen, verbose=verbose)
     if plan.steps or plan.blocked:
         lines += ["", *_spread(view, screen)]
     lines += _blocked(plan, screen)
-    lines += _notes(plan, screen)
+    if work := disruption_lines(view, screen, indent="    "):
+        lines += ["", "  Work on VMs:", *work]
+    lines += _notes(view, screen)
     if plan.approval:
         lines += approval_lines(plan.approval, view, screen, command)
     return lines
@@ -184,8 +198,8 @@ def _blocked(plan: Plan, screen: Screen) -> list[str]:
     ]
 
 
-def _notes(plan: Plan, screen: Screen) -> list[str]:
-    lines = [screen.wrap(note, "        ", first="  Note: ") for note in plan_rows.notes_of(plan)]
+def _notes(view: PlanView, screen: Screen) -> list[str]:
+    lines = [screen.wrap(note, "        ", first="  Note: ") for note in view.notes]
     return ["", *lines] if lines else []
 
 

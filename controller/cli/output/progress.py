@@ -6,16 +6,19 @@ changes, the last line is repeated at growing intervals.
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.output.zone_picture import compact, current_rows
 from controller.cli.terminal.columns import pad
+from controller.core.model.disruptions import Stage
 from controller.engine.reconcile.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.phrases import counted
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -23,12 +26,25 @@ if TYPE_CHECKING:
 
     from controller.cli.output.zone_picture import DomainRow
     from controller.cli.terminal.screen import Screen
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.steps import Plan
     from controller.engine.reconcile.pass_report import PassReport
     from controller.spec.values import Fleet
 
 FIRST_REPEAT_SECONDS, MAX_REPEAT_SECONDS = 30, 600
 """An unchanged line is repeated after 30 s; each further interval is twice as long, up to 10 minutes."""
+
+_DOING = {
+    Action.RESTART: "restarting {}",
+    Action.REDEPLOY: "redeploying {}",
+    Action.PERFORM_MAINTENANCE: "moving {} for maintenance",
+    Action.INSTALL_PATCHES: "patching {}",
+    Action.UPDATE: "updating {} in place",
+    Action.REIMAGE: "reimaging {}",
+    Action.START: "starting {}",
+    Action.STOP: "stopping {}",
+    Action.DEALLOCATE: "deallocating {}",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +122,7 @@ def activity(report: PassReport, plan: Plan, fleet: Fleet) -> str:
             f"({', '.join(dict.fromkeys(str(one.reason) for one in plan.obstacles))})"
         )
     if parts:
-        return ", ".join(parts)
+        return ", ".join(parts) + _rollout_progress(plan)
     if report.converged:
         return "suspended" if fleet.suspended else "matches its spec"
     reasons = report.status.mismatches if report.status else ()
@@ -124,7 +140,8 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
             started.setdefault(outcome.verb, set()).add(outcome.instance)
     deleting = started.get(Verb.DELETE, set()) | set(plan.deleting)
     creating = (started.get(Verb.CREATE, set()) | set(plan.creating)) - deleting
-    installing = (started.get(Verb.OPERATE, set()) | set(plan.installing)) - deleting
+    installed = started.get(Verb.OPERATE, set()) & {step.instance for step in plan.installs}
+    installing = (installed | set(plan.installing)) - deleting
     texts = (
         (creating, "creating {}", "VM"),
         (deleting, "deleting {}", "VM"),
@@ -132,7 +149,31 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
         (installing, "installing extensions on {}", "VM"),
         (started.get(Verb.SWEEP, set()), "cleaning up {}", "orphaned resource"),
     )
-    return [text.format(counted(len(names), noun)) for names, text, noun in texts if names]
+    found = [text.format(counted(len(names), noun)) for names, text, noun in texts if names]
+    work = Counter(_doing(one) for one in plan.disruptions if one.instance not in deleting)
+    return found + [text.format(counted(count, "VM")) for text, count in work.items() if text]
+
+
+def _doing(one: Disruption) -> str:
+    """Return what is being done with a VM, with a place for their number; empty if nothing is, or a person must act."""
+    if one.needs_person:
+        return ""
+    if one.stage is Stage.IN_PROGRESS:
+        return _DOING.get(one.action, "")
+    return {Stage.DRAINING: "draining {}", Stage.RESTORING: "putting {} back into service"}.get(
+        one.stage, ""
+    )
+
+
+def _rollout_progress(plan: Plan) -> str:
+    """Return ``; 2 of 6 up to date`` while rollouts are running, or the same about a rollback."""
+    found = [one for one in plan.rollouts if one.outdated and not one.idle]
+    done, desired = (
+        sum(min(one.updated, one.desired) for one in found),
+        sum(one.desired for one in found),
+    )
+    what = "rolled back" if all(one.is_rolled_back for one in found) else "up to date"
+    return f"; {done} of {desired} {what}" if found else ""
 
 
 @contextmanager

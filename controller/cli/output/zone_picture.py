@@ -36,6 +36,7 @@ class Letter(StrEnum):
     LOCKED = "L"
     HELD = "H"
     NOT_READY = "!"
+    DRAINED = "D"
     NEW_REGULAR = "r"
     NEW_SPOT = "s"
     DELETING = "-"
@@ -48,6 +49,7 @@ _MEANINGS: Mapping[Letter, str] = {
     Letter.LOCKED: "locked",
     Letter.HELD: "held or protected",
     Letter.NOT_READY: "not ready",
+    Letter.DRAINED: "drained or restarting",
     Letter.NEW_REGULAR: "new Regular",
     Letter.NEW_SPOT: "new Spot",
     Letter.DELETING: "being deleted",
@@ -63,6 +65,7 @@ _PAINTS = {
     Letter.LOCKED: Paint.LOCKED_CELL,
     Letter.HELD: Paint.HELD_CELL,
     Letter.NOT_READY: Paint.BROKEN_CELL,
+    Letter.DRAINED: Paint.WARNED,
     Letter.NEW_REGULAR: Paint.ADDED,
     Letter.NEW_SPOT: Paint.ADDED,
     Letter.DELETING: Paint.REMOVED,

@@ -2,24 +2,33 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.capacity import spread
 from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Answer
-from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
 from controller.core.model.tags import REPLACES
+from controller.core.model.topology import read_topology
+from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.records.marks import without_traffic
-from controller.core.report.phrases import some, time_of_day
+from controller.core.report.phrases import counted, some, time_of_day
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterable, Iterator, Mapping
     from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.disruptions import Disruption
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.reasons import Blocked
+    from controller.spec.values import Fleet
 
 PROGRESS_DEADLINE = timedelta(minutes=10)
 """How long VMs may take to become ready when there is nothing to change, as in a Deployment of Kubernetes."""
@@ -37,18 +46,26 @@ _DONE_TO = {
     Action.DEALLOCATE: "deallocated",
     Action.DRAIN: "drained",
 }
+_ENDS = {
+    Prevented.DRAINING: "; the drain times out at",
+    Prevented.WINDOW: "; the next one opens at",
+    Prevented.PER_HOUR: "; the next VM follows at",
+}
+"""What the time of a wait means, where "until" would mislead."""
 _SCALE_IN = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
 def done_to(one: Disruption) -> str:
     """Return what happens to a VM, as the word after "is": ``replaced``, ``restarted``."""
+    if one.reason is Reason.DRAIN_ENDED:
+        return "put back into service"
     return "deleted" if one.reason in _SCALE_IN else _DONE_TO[one.action]
 
 
 def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> str:
     """Say what happens to a VM and what that waits for, without its name: ``is being replaced; ...``."""
-    verb, waits = "are" if plural else "is", _waits(one, now)
+    verb, waits = "are" if plural else "is", _waits(one, now, plural=plural)
     if one.stage is Stage.RESTORING:
         return f"{verb} being put back into service{waits}"
     if one.stage is Stage.RESTING:
@@ -68,13 +85,28 @@ def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> 
     return f"{verb} {done_to(one)} later ({one.reason}){waits}"
 
 
-def _waits(one: Disruption, now: datetime | None) -> str:
+def wait_words(one: Disruption, now: datetime | None, *, plural: bool = False) -> str:
+    """Say what the work on a VM waits for, and until when; empty if it does not wait."""
     if one.waits is None:
         return ""
-    until = one.waits.until
-    return f"; {one.waits.detail}" + (
-        f", until {time_of_day(until, now)}" if until and (now is None or until > now) else ""
-    )
+    words, until = one.waits.detail, one.waits.until
+    if one.waits.reason is Prevented.PAUSED:
+        words = re.sub("^it ", "the rollout ", words)
+    elif plural:
+        words = re.sub("^it ", "each ", words)
+    if until is None or (now is not None and until <= now):
+        return words
+    end = _ENDS.get(one.waits.reason, ", until")
+    return f"{words}{end} {time_of_day(until, now)}"
+
+
+def is_forbidden(one: Disruption) -> bool:
+    """Whether something on the VM itself, such as a lock, prevents the work and has no end."""
+    return one.waits is not None and one.waits.instance is not None and one.waits.until is None
+
+
+def _waits(one: Disruption, now: datetime | None, *, plural: bool) -> str:
+    return f"; {wait_words(one, now, plural=plural)}" if one.waits else ""
 
 
 def _repair(one: Disruption, now: datetime | None, *, plural: bool) -> str:
@@ -84,24 +116,71 @@ def _repair(one: Disruption, now: datetime | None, *, plural: bool) -> str:
         recovers, when = "recover" if plural else "recovers", time_of_day(one.waits.until, now)
         when = f", starting at {when}" if plural else f" at {when}"
         return f"{state}; unless {subject} {recovers}, {subject} {verb} {done_to(one)}{when}"
-    return f"{state}, and {verb} {done_to(one)} later{_waits(one, now)}"
+    return f"{state}, and {verb} {done_to(one)} later{_waits(one, now, plural=plural)}"
 
 
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    """Describe the VMs that wait, data disks that replacements delete, and VMs that others have drained."""
+    yield from waiting_notes(draft.disruptions, draft.blocked, context.now)
+    yield from _data_disks(context, draft)
+    if others := sorted(without_traffic(context.observed) - context.marks.keys()):
+        yield f"a load balancer sends no connections to {some(others)}, which Evenkeel has not drained"
+
+
+def waiting_notes(
+    disruptions: Iterable[Disruption], blocked: Iterable[Blocked], now: datetime
+) -> Iterator[str]:
     """Describe the VMs that wait, those with the same reasons together. A rollout has one note for all its later VMs."""
-    blocked = {one.instance for one in draft.blocked}
+    named = {one.instance for one in blocked}
     groups: dict[tuple[object, ...], list[Disruption]] = {}
-    for one in draft.disruptions:
+    for one in disruptions:
         is_later = one.stage is Stage.PENDING and one.reason is Reason.DRIFTED
-        if one.waits and not is_later and one.instance not in blocked:
+        if one.waits and not is_later and one.instance not in named:
             key = (one.stage, one.reason, one.action, one.waits.reason, one.waits.detail)
             groups.setdefault(key, []).append(one)
     for group in groups.values():
-        first = min(group, key=lambda one: (one.waits and one.waits.until) or context.now)
+        first = min(group, key=lambda one: (one.waits and one.waits.until) or now)
         names = sorted(one.instance for one in group)
-        yield f"{some(names)} {describe(first, context.now, plural=len(group) > 1)}"
-    if others := sorted(without_traffic(context.observed) - context.marks.keys()):
-        yield f"a load balancer sends no connections to {some(others)}, which Evenkeel has not drained"
+        yield f"{some(names)} {describe(first, now, plural=len(group) > 1)}"
+
+
+def _data_disks(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    replaced = {
+        one.instance
+        for one in draft.disruptions
+        if one.action is Action.REPLACE and one.reason in REPLACEMENTS and not is_forbidden(one)
+    }
+    members = (one for one in context.observed.members if one.name in replaced) if replaced else ()
+    disks = {one.name: found for one in members if (found := _disks_of(context, one))}
+    if disks:
+        names = [f"{disk} of {name}" for name, found in sorted(disks.items()) for disk in found]
+        lost = "it" if len(names) == 1 else "them"
+        what = f"{counted(len(names), 'data disk')} and the data on {lost}"
+        yield f"replacing {counted(len(disks), 'VM')} deletes {what}: {some(names)}"
+
+
+def _disks_of(context: PlanningContext, member: Member) -> tuple[str, ...]:
+    """Return the data disks that are deleted with a VM. If Azure has not shown them, they are those of its template."""
+    found, pool = data_disks_deleted_with(member.instance), context.pools.get(member.name)
+    template = member.template or (pool.template if pool else None)
+    if found is None and template:
+        found = data_disks_deleted_with(replace(member.instance, document=template.document))
+    return tuple(one.replace("{name}", member.name) for one in found or ())
+
+
+def skew_without(
+    fleet: Fleet, observed: Observed, counts: Mapping[str, int], leaving: Collection[str]
+) -> int:
+    """Return the skew of VMs by domain without some of them, such as those whose successors exist."""
+    topology, where = read_topology(fleet, observed.catalog), fleet.placement
+    gone = Counter(topology.domain_of(one) for one in observed.owned if one.name in leaving)
+    layout = spread.Layout({}, tuple(counts), where.weights)
+    return spread.skew(Counter(counts) - gone, layout, where.min_domains)
+
+
+def with_successor(disruptions: Iterable[Disruption]) -> set[str]:
+    """Return the VMs beside which another one was created, so that one of the two is deleted."""
+    return {one.instance for one in disruptions if one.successor}
 
 
 def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[str, ...]:

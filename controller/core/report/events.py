@@ -23,6 +23,20 @@ class EventReason(StrEnum):
     CHANGED = "Changed"
     SWEPT = "Swept"
     SET_CREATED = "SetCreated"
+    # Rollouts, and the work on single VMs.
+    ROLLOUT_STARTED = "RolloutStarted"
+    ROLLOUT_PAUSED = "RolloutPaused"
+    ROLLOUT_RESUMED = "RolloutResumed"
+    ROLLED_BACK = "RolledBack"
+    ROLLOUT_DONE = "RolloutDone"
+    MARKED = "Marked"
+    DRAINING = "Draining"
+    TRAFFIC_STOPPED = "TrafficStopped"
+    TRAFFIC_RESTORED = "TrafficRestored"
+    OPERATION_REQUESTED = "OperationRequested"
+    REPLACED = "Replaced"
+    HOOK_FAILED = "HookFailed"
+    TAGS_LOST = "TagsLost"
     # Failed requests, and requests that were not sent.
     THROTTLED = "Throttled"
     REFUSED = "Refused"
@@ -42,6 +56,25 @@ class EventReason(StrEnum):
     GUARD_REFUSED = "GuardRefused"
     INTERNAL_ERROR = "InternalError"
 
+
+LIFECYCLE = frozenset(
+    {
+        EventReason.ROLLOUT_STARTED,
+        EventReason.ROLLOUT_PAUSED,
+        EventReason.ROLLOUT_RESUMED,
+        EventReason.ROLLED_BACK,
+        EventReason.ROLLOUT_DONE,
+        EventReason.MARKED,
+        EventReason.DRAINING,
+        EventReason.TRAFFIC_STOPPED,
+        EventReason.TRAFFIC_RESTORED,
+        EventReason.OPERATION_REQUESTED,
+        EventReason.REPLACED,
+        EventReason.HOOK_FAILED,
+        EventReason.TAGS_LOST,
+    }
+)
+"""Events of rollouts and of the work on single VMs. The daemon also logs them."""
 
 AnyReason: TypeAlias = EventReason | Prevented | Phase | Reason
 """Every reason that an event can have."""

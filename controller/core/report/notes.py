@@ -11,7 +11,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.members import extensions
 from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify, is_being_stopped
 from controller.core.model.reasons import Prevented, Reason
-from controller.core.model.steps import Tag
+from controller.core.model.steps import Create, Tag
 from controller.core.model.topology import ZONE
 from controller.core.protection import suspension
 from controller.core.records.progress import State
@@ -126,6 +126,8 @@ def _spread(context: PlanningContext, draft: PlanDraft, spread: SpreadReport) ->
         return
     if spread.skew_after <= spread.wanted_skew or not spread.after:
         return
+    if _is_surge(context, draft, spread):
+        return
     cause = ""
     if any(one.reason in {Prevented.NO_CAPACITY, Prevented.SPREAD} for one in draft.blocked):
         kind = "zone" if spread.domain == ZONE else "fault domain"
@@ -136,6 +138,15 @@ def _spread(context: PlanningContext, draft: PlanDraft, spread: SpreadReport) ->
     possible = f" ({spread.reachable_skew} would be possible)" if is_avoidable else ""
     verb = "is" if spread.skew_after == spread.skew_before else "will be"
     yield f"the skew {verb} {spread.skew_after}{possible}, above the maximum of {spread.wanted_skew}{cause}"
+
+
+def _is_surge(context: PlanningContext, draft: PlanDraft, spread: SpreadReport) -> bool:
+    """Whether the skew is too high only until the VMs that are being replaced are deleted."""
+    leaving = disruption_notes.with_successor(draft.disruptions)
+    leaving.update(one.replaces for one in draft.steps if isinstance(one, Create) and one.replaces)
+    leaving -= {one.name for one in draft.deleted}
+    skew = disruption_notes.skew_without(context.fleet, context.observed, spread.after, leaving)
+    return bool(leaving) and skew <= spread.wanted_skew
 
 
 def _in_progress(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:

@@ -6,17 +6,26 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphan_deletion import marked_since
 from controller.core.members import extensions
+from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Reason
+from controller.core.records.marks import marks_by_name
+from controller.core.records.progress import State, key_of_pool, read_progress, word
+from controller.core.report import disruption_notes
 from controller.core.report.events import Event, EventReason
+from controller.core.report.phrases import counted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import datetime
 
+    from controller.core.model.disruptions import PoolRollout
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Create, Plan
     from providers.base import Instance
+
+_RUNNING = frozenset({"Rolling", "Paused"})
+_NOT_BEGUN = frozenset({Stage.PENDING, Stage.RESTING})
 
 
 def observed_events(observed: Observed, plan: Plan) -> tuple[Event, ...]:
@@ -38,6 +47,83 @@ def blocked_events(plan: Plan, at: datetime | None = None) -> Iterator[Event]:
     for one in dict.fromkeys(plan.blocked):
         subject = one.instance or plan.fleet
         yield Event(plan.fleet, subject, one.reason, one.detail, warning=True, at=at)
+
+
+def rollout_events(
+    observed: Observed, plan: Plan, before: Plan | None, at: datetime
+) -> Iterator[Event]:
+    """One event for each rollout whose state has changed since the plan ``before``.
+
+    Without that plan, the state is compared with the tag of the scale set, so that a new process repeats no event.
+    """
+    known = {one.pool: (one.target, one.state) for one in before.rollouts} if before else {}
+    for one in plan.rollouts:
+        target, state = known.get(one.pool) or _recorded_state(observed, one)
+        is_new = target != one.target or state not in _RUNNING
+        for reason in _transitions(one, state, is_new=is_new):
+            is_failure = bool(one.cause) and reason is not EventReason.ROLLOUT_STARTED
+            yield Event(plan.fleet, plan.fleet, reason, _rollout_words(one, reason), is_failure, at)
+
+
+def _recorded_state(observed: Observed, one: PoolRollout) -> tuple[str, str]:
+    entry = read_progress(observed).get(key_of_pool(one.pool))
+    if entry is None:
+        return one.target, one.state
+    is_paused = entry.pause and entry.state is not State.ROLLED_BACK
+    return entry.target, "Paused" if is_paused else word(entry.state)
+
+
+def _transitions(one: PoolRollout, before: str, *, is_new: bool) -> Iterator[EventReason]:
+    if one.state in _RUNNING and is_new and (one.outdated or one.proving):
+        yield EventReason.ROLLOUT_STARTED
+    if one.state == before:
+        return
+    if one.state == "Paused":
+        yield EventReason.ROLLOUT_PAUSED
+    elif one.is_rolled_back:
+        yield EventReason.ROLLED_BACK
+    elif one.state == "Done" and before in _RUNNING:
+        yield EventReason.ROLLOUT_DONE
+    elif one.state == "Rolling" and not is_new:
+        yield EventReason.ROLLOUT_RESUMED
+
+
+def _rollout_words(one: PoolRollout, reason: EventReason) -> str:
+    where = f"pool {one.pool}: " if one.pool else ""
+    done = f"{min(one.updated, one.desired)} of {counted(one.desired, 'VM')} up to date"
+    changes = f": {', '.join(one.changes)}" if one.changes else ""
+    why = "new VMs failed" if one.cause else "a person undid the rollout"
+    pause = one.waits.removeprefix("it is ") if one.cause and one.waits else "paused by a person"
+    words = {
+        EventReason.ROLLOUT_STARTED: f"{counted(one.outdated, 'VM')} to update{changes}",
+        EventReason.ROLLOUT_PAUSED: f"{pause}; {done}",
+        EventReason.ROLLED_BACK: f"returning to the earlier template, because {why}",
+    }
+    return where + words.get(reason, done)
+
+
+def disruption_events(
+    observed: Observed, plan: Plan, before: Plan | None, at: datetime
+) -> Iterator[Event]:
+    """One event for each VM whose turn has come since the plan ``before``, and one when its drain begins."""
+    if not plan.disruptions:
+        return
+    marks = marks_by_name(observed)
+    earlier = {one.instance: one for one in before.disruptions} if before else {}
+    for one in plan.disruptions:
+        mark, last = marks.get(one.instance), earlier.get(one.instance)
+        had_begun = (last and last.stage not in _NOT_BEGUN and last.action is one.action) or (
+            mark and not mark.waits and mark.action is one.action
+        )
+        what = disruption_notes.done_to(one)
+        if not had_begun and one.stage not in {*_NOT_BEGUN, Stage.RESTORING}:
+            words = f"to be {what}; {one.reason}: {one.why}"
+            yield Event(plan.fleet, one.instance, EventReason.MARKED, words, at=at)
+        was_draining = (last and last.stage is Stage.DRAINING) or (mark and mark.drained_at)
+        if one.stage is Stage.DRAINING and not was_draining:
+            words = "on request" if what == "drained" else f"before it is {what}"
+            words = f"taken out of service {words}"
+            yield Event(plan.fleet, one.instance, EventReason.DRAINING, words, at=at)
 
 
 def failure_text(instance: Instance) -> str:

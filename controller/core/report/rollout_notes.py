@@ -25,9 +25,16 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.disruptions import Disruption
+    from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.core.records.progress import Progress
     from controller.spec.values import Pool
+
+NOT_STORED = "is not stored here"
+TAGS_LOST = (
+    "the scale set has lost the tags of Evenkeel, which writes them again; "
+    "rollouts, requests and operations that were not complete are forgotten"
+)
 
 _OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 _ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
@@ -46,20 +53,21 @@ def describe(one: PoolRollout) -> str:
     if one.idle or not (one.outdated or one.proving or one.is_rolled_back):
         return ""
     where = f" of pool {one.pool}" if one.pool else ""
+    # During a surge there can be more.
+    done = min(one.updated, one.desired)
+    share = f"{done} of {counted(one.desired, 'VM')}"
     if one.is_rolled_back:
         why = "new VMs failed" if one.cause else "a person undid it"
-        verb = "has" if one.updated == 1 else "have"
-        words = f"rollout{where} rolled back, because {why}: {one.updated} of {one.desired} VMs {verb} the earlier template"
+        verb = "has" if done == 1 else "have"
+        words = f"rollout{where} rolled back, because {why}: {share} {verb} the earlier template"
         waits = (
             one.waits
             if one.outdated
             else "edit the template, or try again with `evenkeel rollout restart`"
         )
         return f"{words}; {waits}" if waits else words
-    verb = "is" if one.updated == 1 else "are"
-    words = (
-        f"rollout{where}: {min(one.updated, one.desired)} of {one.desired} VMs {verb} up to date"
-    )
+    verb = "is" if done == 1 else "are"
+    words = f"rollout{where}: {share} {verb} up to date"
     if one.state != word(State.DONE):
         words += f", step {one.step} of {one.steps}"
     if one.failed:
@@ -79,7 +87,7 @@ def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator
             where = f" of pool {one.pool}" if one.pool else ""
             verb = "is" if one.outdated == 1 else "are"
             why = "from before spec.update was added"
-            if context.observed.exists and context.observed.serials is None:
+            if has_lost_tags(context.observed):
                 why = "and the scale set has lost the tags that recorded its rollout"
             yield (
                 f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, {why}; "
@@ -92,6 +100,12 @@ def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator
     yield from _missing_versions(context)
     if context.memory.store_error and rollouts and not context.observed.versions_error:
         yield f"templates cannot be stored, so a new process could not roll back: {context.memory.store_error}"
+
+
+def has_lost_tags(observed: Observed) -> bool:
+    """Whether the scale set lacks the tags of Evenkeel, although it has VMs that Evenkeel created."""
+    is_bare = observed.scale_set is not None and observed.serials is None
+    return is_bare and any(not one.adopted for one in observed.owned)
 
 
 def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[str]:
@@ -111,7 +125,7 @@ def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) 
         and not context.observed.versions_error
     ):
         why = (
-            "is not stored here"
+            NOT_STORED
             if obstacle is Pause.TEMPLATE_UNKNOWN
             else "has an image that no longer exists"
         )
@@ -229,7 +243,11 @@ def _starting(
     for one in members.updated(context, pool, progress):
         if context.health[one.name] is Answer.UNKNOWN and members.is_new(one, progress):
             until = failures.failing(context, pool, progress).get(one.name)
-            return f"{one.name} has the new template, and it is unknown whether it serves", until
+            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
+            return (
+                f"{one.name} has the {which} template, and it is unknown whether it serves",
+                until,
+            )
     return None
 
 

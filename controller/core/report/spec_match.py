@@ -188,10 +188,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
 
 def _is_automatic(one: Disruption) -> bool:
     """Whether Evenkeel will do something with a VM without a person."""
-    is_forbidden = (
-        one.waits is not None and one.waits.instance is not None and one.waits.until is None
-    )
-    return one.is_outstanding and not one.needs_person and not is_forbidden
+    return one.is_outstanding and not one.needs_person and not disruption_notes.is_forbidden(one)
 
 
 def _rolled_back(plan: Plan) -> Iterator[Mismatch]:

@@ -164,7 +164,7 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
             _ready(fleet, plan, running, mismatches),
             _reconciling(plan, is_stalled=stalled.status is ConditionStatus.TRUE),
             stalled,
-            _spread(plan),
+            _spread(fleet, observed, plan),
             _blocked_by("QuotaBlocked", plan.blocked, {Prevented.QUOTA}, "quota blocks no change"),
             _blocked_by("CapacityBlocked", plan.blocked, CAPACITY, "capacity blocks no change"),
             _blocked_by("Locked", plan.blocked, _LOCKS, "no lock or hold blocks a change"),
@@ -296,12 +296,12 @@ def _stalled_by_vms(plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
         words = "; ".join(one.message for one in stopped)
         return Condition("Stalled", ConditionStatus.TRUE, stopped[0].reason, words)
     words = "no change waits for manual action"
-    if any(one.held for one in plan.rollouts):
+    if any(one.held and not one.is_rolled_back for one in plan.rollouts):
         words = "the rollout was stopped on purpose"
     return Condition("Stalled", ConditionStatus.FALSE, "Moving", words)
 
 
-def _spread(plan: Plan) -> Condition:
+def _spread(fleet: Fleet, observed: Observed, plan: Plan) -> Condition:
     spread = plan.spread
     if spread.domain not in {ZONE, FAULT_DOMAIN}:
         return Condition(
@@ -312,6 +312,11 @@ def _spread(plan: Plan) -> Condition:
         )
     words = f"skew {spread.skew_before}, maximum {spread.wanted_skew}"
     if spread.skew_before <= spread.wanted_skew:
+        return Condition("SpreadSatisfied", ConditionStatus.TRUE, "WithinSkew", words)
+    leaving = disruption_notes.with_successor(plan.disruptions)
+    skew = disruption_notes.skew_without(fleet, observed, spread.before, leaving)
+    if leaving and skew <= spread.wanted_skew:
+        words = f"skew {skew} without VMs that are being replaced, maximum {spread.wanted_skew}"
         return Condition("SpreadSatisfied", ConditionStatus.TRUE, "WithinSkew", words)
     return Condition("SpreadSatisfied", ConditionStatus.FALSE, "SkewExceeded", words)
 

@@ -7,11 +7,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.model.hooks import HookResult
 from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented
+from controller.core.model.tags import REPLACES
+from controller.core.records import hook_answers
 from controller.core.report.conditions import changed
 from controller.core.report.events import Event, EventReason
-from controller.core.report.observed_events import blocked_events, failure_text, offering_text
+from controller.core.report.observed_events import (
+    blocked_events,
+    disruption_events,
+    failure_text,
+    offering_text,
+    rollout_events,
+)
+from controller.core.report.rollout_notes import TAGS_LOST, has_lost_tags
 from controller.core.report.status import ConditionStatus
 from controller.core.report.step_reasons import SET, reasons_of
 from controller.engine.daemon.pass_facts import reason_of
@@ -34,6 +44,8 @@ if TYPE_CHECKING:
 
 _REPORTED_PHASES = frozenset(Phase) - {Phase.CREATING, Phase.DELETING}
 """Phases whose start is an event. Creations and deletions are reported when they are requested."""
+
+_HOOK_FAILURES = frozenset({HookResult.FAILED, HookResult.UNDEFINED})
 
 _HEALTHY = frozenset({Phase.RUNNING})
 
@@ -63,6 +75,7 @@ def events_of(report: PassReport, before: PassReport | None = None) -> tuple[Eve
     found = [
         *_of_members(report, before),
         *_of_plan(report),
+        *_of_lifecycle(report, before),
         *_of_outcomes(report),
         *_of_failure(report),
     ]
@@ -158,6 +171,11 @@ def _removal_event(report: PassReport, before: PassReport, member: Member) -> Ev
     asked = {one.instance for one in before.outcomes if one.verb is Verb.DELETE}
     was_deleting = classify(member.instance, before.ended_at) is Phase.DELETING
     expected = was_deleting or member.name in asked
+    owned = report.observed.owned if report.observed else ()
+    successor = next((one for one in owned if one.instance.tags.get(REPLACES) == member.name), None)
+    if expected and successor:
+        words = f"deleted; {successor.name} has replaced it"
+        return Event(report.fleet, member.name, EventReason.REPLACED, words, at=report.ended_at)
     return Event(
         report.fleet,
         member.name,
@@ -190,11 +208,54 @@ def _of_plan(report: PassReport) -> Iterator[Event]:
         )
 
 
+def _of_lifecycle(report: PassReport, before: PassReport | None) -> Iterator[Event]:
+    """Events of rollouts, drains and hooks. A dry run begins none of them."""
+    plan, observed, at = report.plan, report.observed, report.ended_at
+    if plan is None or observed is None:
+        return
+    was_lost = before and before.observed and has_lost_tags(before.observed)
+    if has_lost_tags(observed) and not was_lost:
+        yield Event(
+            report.fleet, report.fleet, EventReason.TAGS_LOST, TAGS_LOST, warning=True, at=at
+        )
+    if not _has_acted(report):
+        return
+    earlier = before.plan if before and _has_acted(before) else None
+    yield from rollout_events(observed, plan, earlier, at)
+    yield from disruption_events(observed, plan, earlier, at)
+    for one in report.memory.hook_answers:
+        last = hook_answers.last_answer(before.memory, one.call) if before else None
+        if one.result in _HOOK_FAILURES and (last is None or last.result is not one.result):
+            subject, words = one.call.member or report.fleet, hook_answers.describe(one.call, one)
+            yield Event(report.fleet, subject, EventReason.HOOK_FAILED, words, warning=True, at=at)
+
+
+def _has_acted(report: PassReport) -> bool:
+    is_elsewhere = report.plan is not None and report.plan.is_managed_elsewhere
+    return not (report.dry_run or report.violations or is_elsewhere)
+
+
+def _request_event(report: PassReport, one: Outcome) -> Event | None:
+    """Return the event of an accepted operation or change of traffic; None for other actions, such as installations."""
+    plan, name, at = report.plan, one.instance or "", report.ended_at
+    for step in plan.operations if plan and one.verb is Verb.OPERATE else ():
+        if step.instance == name and one.sentence.endswith(f"requested to {step.what}"):
+            words = f"requested to {step.what} ({step.reason})"
+            return Event(report.fleet, name, EventReason.OPERATION_REQUESTED, words, at=at)
+    for change in plan.traffic if plan and one.verb is Verb.TRAFFIC else ():
+        if change.instance == name:
+            reason = EventReason.TRAFFIC_STOPPED if change.stops else EventReason.TRAFFIC_RESTORED
+            return Event(report.fleet, name, reason, one.sentence.removeprefix(f"{name} "), at=at)
+    return None
+
+
 def _of_outcomes(report: PassReport) -> Iterator[Event]:
     reasons = reasons_of(report.plan) if report.plan else {}
     for one in report.outcomes:
         subject = one.instance or report.fleet
-        if one.accepted and one.verb in _ACTION_EVENTS:
+        if one.accepted and (event := _request_event(report, one)):
+            yield event
+        elif one.accepted and one.verb in _ACTION_EVENTS:
             message = _action_message(
                 one, report.plan, reasons.get((str(one.verb), one.instance or SET))
             )

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from structlog.typing import EventDict, Processor
 
+    from controller.core.report.events import Event
     from controller.engine.reconcile.pass_report import PassReport
 
 LogFormat = Literal["console", "json"]
@@ -65,6 +66,11 @@ class PassLog:
         """Write a line that is not about a pass, for example about a start, an accepted spec or a lease."""
         bound = self._logger.bind(time=whole_seconds(at))
         (bound.warning if warning else bound.info)(event, **facts)
+
+    def write_event(self, one: Event, at: datetime) -> None:
+        """Write the line of an event of a rollout, or of the work on a VM."""
+        about = {"reason": str(one.reason), "object": one.subject, "message": one.message}
+        self.line("lifecycle", at, warning=one.warning, fleet=one.fleet, **about)
 
     def write(self, report: PassReport) -> None:
         """Write the line of one pass."""

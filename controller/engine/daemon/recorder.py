@@ -12,6 +12,7 @@ from controller.core.report.conditions import (
     spec_version,
     stop_cause,
 )
+from controller.core.report.events import LIFECYCLE
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
 
@@ -62,11 +63,15 @@ class EventRecorder:
             freeze=stop_cause(accepted_spec),
             spec_version=spec_version(accepted_spec),
         )
-        self._record(state, facts, events_of(report, state.last_plan_report))
+        events = events_of(report, state.last_plan_report)
+        self._record(state, facts, events)
         if self._counts is not None:
             self._counts.pass_finished(state, report)
         if self._log is not None:
             self._log.write(report)
+            for one in events:
+                if one.reason in LIFECYCLE:
+                    self._log.write_event(one, report.ended_at)
 
     def pass_skipped(self, state: FleetState, why: str) -> None:
         """Record why a fleet was skipped: its spec is not known, or another process holds its lease."""

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.desired.large_removal import removal_of
 from controller.core.plan import plan
-from controller.core.report import status
+from controller.core.records import versions
+from controller.core.report import rollout_notes, status
 from controller.core.safety import limits
 from controller.engine.reconcile.observe import update_memory
 from controller.engine.reconcile.pass_report import PassReport
@@ -19,10 +20,15 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from controller.core.model.observed import Observed, Removal
+    from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
 
 _ONE_SOURCE = frozenset({"source"})
+_NO_TEMPLATES = (
+    "a saved observation has no earlier templates, so this plan shows no updates in place and no rollback; "
+    "plan without --observed to see them"
+)
 _NEVER = datetime.min.replace(tzinfo=UTC)
 
 
@@ -66,7 +72,9 @@ def _without_observation(fleet: Fleet, observations: Mapping[str, Observed]) -> 
 def _replayed(fleet: Fleet, observed: Observed) -> PassReport:
     now = observed.observed_at
     memory = update_memory(observed, None, now)
-    decided = plan(fleet, observed, memory, now)
+    if fleet.update.rolling:
+        observed = versions.with_versions(observed, versions.with_those_of_spec(fleet, ()))
+    decided = _with_caveat(plan(fleet, observed, memory, now))
     return PassReport(
         fleet=fleet.title,
         number=1,
@@ -79,3 +87,11 @@ def _replayed(fleet: Fleet, observed: Observed) -> PassReport:
         plan=decided,
         status=status.compute_status(fleet, observed, decided),
     )
+
+
+def _with_caveat(decided: Plan) -> Plan:
+    """Say that earlier templates are unknown to this plan, in place of the claim that they are not stored."""
+    if not decided.rolling:
+        return decided
+    notes = (one for one in decided.notes if f"{rollout_notes.NOT_STORED}:" not in one)
+    return replace(decided, notes=(*notes, _NO_TEMPLATES))

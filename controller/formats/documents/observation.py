@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
     from datetime import datetime
 
-    from controller.core.model.observed import Member, Serials
+    from controller.core.model.observed import BackendPool, Member, Serials
     from controller.core.model.set_up import SetUpSerials
     from controller.core.report.status import Condition
     from controller.spec.values import Fleet
@@ -119,6 +119,9 @@ def _observed(ref: ScaleSetRef, shape: FleetShape, observed_at: datetime) -> Obs
         orphans=None
         if shape.leftovers is None
         else tuple(orphan.value() for orphan in shape.leftovers),
+        versions_error=shape.templates_error,
+        backend_pools={name.lower(): one.value() for name, one in shape.backend_pools.items()},
+        missing_images=shape.missing_images,
     )
 
 
@@ -154,7 +157,24 @@ def _fleet_entry(observed: Observed, spec_sizes: frozenset[str] | None) -> dict[
         entry["catalog"] = _catalog_entry(observed.catalog, sizes)
     if observed.orphans is not None:
         entry["leftovers"] = [_orphan_entry(orphan) for orphan in observed.orphans]
-    return entry
+    return entry | _lifecycle_entries(observed)
+
+
+def _lifecycle_entries(observed: Observed) -> dict[str, Json]:
+    """Return what drains and rollouts depend on, if it was read. Earlier templates may contain secrets and are never saved."""
+    entries: dict[str, Json] = {
+        "backendPools": ByName(
+            {name: _pool_entry(pool) for name, pool in sorted(observed.backend_pools.items())}
+        ),
+        "missingImages": sorted(observed.missing_images),
+        "templatesError": observed.versions_error,
+    }
+    return {key: value for key, value in entries.items() if value}
+
+
+def _pool_entry(pool: BackendPool) -> dict[str, Json]:
+    error: dict[str, Json] = {"error": pool.error, "lasting": pool.is_lasting} if pool.error else {}
+    return {"enabled": ByName(dict(pool.enabled)), **error}
 
 
 def _orphan_entry(orphan: OrphanedResource) -> dict[str, Json]:

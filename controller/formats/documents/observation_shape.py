@@ -12,7 +12,7 @@ from typing import Annotated, Self
 
 from pydantic import AfterValidator, AwareDatetime, Field, JsonValue, model_validator
 
-from controller.core.model.observed import Serials
+from controller.core.model.observed import BackendPool, Serials
 from controller.formats.documents.reading import Shape
 from providers.base import (
     BalancerFacts,
@@ -307,6 +307,18 @@ class OrphanShape(Shape):
         return OrphanedResource(**dict(self))
 
 
+class BackendPoolShape(Shape):
+    """Whether a backend pool sends new connections to each VM, or the ``error`` because of which that is unknown."""
+
+    enabled: dict[str, bool]
+    error: str = ""
+    lasting: bool = False
+
+    def value(self) -> BackendPool:
+        """Return the controller's value."""
+        return BackendPool(self.enabled, self.error, self.lasting)
+
+
 class FleetShape(Shape):
     """One fleet. ``locks`` is absent if there are none, and null if they could not be read.
 
@@ -321,6 +333,9 @@ class FleetShape(Shape):
     group: GroupShape | None = None
     catalog: CatalogShape | None = None
     leftovers: tuple[OrphanShape, ...] | None = None
+    backend_pools: dict[str, BackendPoolShape] = Field(default_factory=dict)
+    missing_images: frozenset[Text] = frozenset()
+    templates_error: str = ""
 
     @model_validator(mode="after")
     def _possible(self) -> Self:

@@ -1,6 +1,7 @@
 """The plan document: the planned changes of each fleet with their reasons.
 
-Some keys occur only if they have a value: ``pool``, ``runnerUp``, ``replaces`` and ``retry`` of a step, ``operation`` and
+Some keys occur only if they have a value: ``pool``, ``runnerUp``, ``replaces``, ``retry``, ``earlierTemplate`` and
+``imageVersion`` of a step, ``disruptions``, ``hookCalls`` and ``laterHooks`` of a fleet, ``operation`` and
 ``extension`` of a step with the verb ``operate``, ``later`` (the creations and deletions of later passes) and ``released``
 (the fleet is no longer managed) of a fleet, ``rollouts`` if the spec wants them, ``replacing`` (VMs that are being replaced) with
 ``toReplace`` (those whose replacement was requested and has not begun), and ``sweep`` in the summary. ``errors`` has each fleet without a plan.
@@ -23,15 +24,16 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
+from controller.formats.documents.disruption_entries import lifecycle_entries
 from controller.formats.documents.reading import FORMAT_VERSION
 from controller.formats.text import time_text
+from controller.formats.views.disruption_rows import later_hooks
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.used_groups import own_group, used_groups
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from controller.core.model.disruptions import PoolRollout
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import (
         Approval,
@@ -52,14 +54,23 @@ def plan_document(
 
     Those of ``fleets`` also have their scale set, and the resources of other groups that they use.
     """
-    places = {fleet.title: _place_entry(fleet) for fleet in fleets}
+    specs = {fleet.title: fleet for fleet in fleets}
     return {
         "formatVersion": FORMAT_VERSION,
         "errored": bool(errors),
-        "fleets": [fleet_entry(plan) | places.get(plan.fleet, {}) for plan in plans],
+        "fleets": [fleet_entry(plan) | _from_spec(specs.get(plan.fleet), plan) for plan in plans],
         "errors": [{"fleet": fleet, "error": why} for fleet, why in errors.items()],
         "summary": _summary_entry(plans),
     }
+
+
+def _from_spec(fleet: Fleet | None, plan: Plan) -> dict[str, Json]:
+    if fleet is None:
+        return {}
+    hooks: list[Json] = [
+        {"hook": hook, "phase": str(phase)} for hook, phase in later_hooks(fleet, plan)
+    ]
+    return _place_entry(fleet) | ({"laterHooks": hooks} if hooks else {})
 
 
 def _place_entry(fleet: Fleet) -> dict[str, Json]:
@@ -127,8 +138,7 @@ def fleet_entry(plan: Plan) -> dict[str, Json]:
     }
     if plan.later:
         entry["later"] = [step_entry(step) for step in plan.later]
-    if plan.rollouts:
-        entry["rollouts"] = [_rollout_entry(one) for one in plan.rollouts]
+    entry |= lifecycle_entries(plan)
     if plan.replacing or plan.to_replace:
         entry["replacing"] = list(plan.replacing)
         entry["toReplace"] = list(plan.to_replace)
@@ -149,21 +159,6 @@ def _change_entry(step: Install | Operate | Traffic) -> dict[str, Json]:
         else {"verb": "traffic", "stops": step.stops, "backendPools": list(step.backend_pools)}
     )
     return {**what, "instance": step.instance, "reason": str(step.reason), "why": step.why}
-
-
-def _rollout_entry(one: PoolRollout) -> dict[str, Json]:
-    return {
-        "pool": one.pool,
-        "state": one.state,
-        "step": one.step,
-        "steps": one.steps,
-        "updated": one.updated,
-        "outdated": one.outdated,
-        "desired": one.desired,
-        "waits": one.waits,
-        "until": time_text(one.until) if one.until else None,
-        "stuck": one.stuck,
-    }
 
 
 def _ensure_entry(step: EnsureSet) -> dict[str, Json]:
@@ -192,6 +187,8 @@ def _create_entry(step: Create) -> dict[str, Json]:
         "runnerUp": step.runner_up,
         "replaces": step.replaces,
         "retry": step.retry,
+        "earlierTemplate": step.version,
+        "imageVersion": step.image_version,
     }
     return entry | {key: value for key, value in extras.items() if value}
 

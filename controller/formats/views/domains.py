@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.phase import Phase, classify, is_surely_off
 from controller.core.model.reasons import Prevented
 from controller.core.model.topology import EVERYWHERE, FAULT_DOMAIN, ZONE
+from controller.core.records.marks import out_of_service
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 class VmKind(StrEnum):
     """What a picture shows of a VM, in the order in which VMs are drawn.
 
-    A VM has the first that applies of: being deleted, not deletable, being created, not ready, its priority.
+    A VM has the first that applies of: being deleted, drained, not deletable, being created, not ready, its priority.
     """
 
     REGULAR = "regular"
@@ -33,6 +34,7 @@ class VmKind(StrEnum):
     LOCKED = "locked"
     HELD = "held"
     NOT_READY = "not-ready"
+    DRAINED = "drained"
     NEW_REGULAR = "new-regular"
     NEW_SPOT = "new-spot"
     DELETING = "deleting"
@@ -98,13 +100,15 @@ def domain_label(spread: SpreadReport, domain: str) -> str:
 def _existing(observed_fleet: ObservedFleet, plan: Plan) -> Iterator[tuple[str, PlacedVm]]:
     observed, blockers = observed_fleet.observed, observed_fleet.blockers()
     topology, victims = observed_fleet.topology(), frozenset(plan.victims)
+    out = out_of_service(observed)
     for member in observed.members:
+        kind = _kind_of(member, observed.observed_at, blockers, out) if member.owned else None
         blocker = blockers.by_name.get(member.name)
         yield (
             topology.domain_of(member),
             PlacedVm(
                 name=member.name,
-                kind=_kind_of(member, observed.observed_at, blockers) if member.owned else None,
+                kind=kind,
                 size=member.instance.size,
                 priority=member.instance.priority,
                 detail=blocker.detail if blocker and member.owned else "",
@@ -129,10 +133,12 @@ def _domain_of_new(step: Create) -> str:
     return EVERYWHERE if step.fault_domain is None else str(step.fault_domain)
 
 
-def _kind_of(member: Member, now: datetime, blockers: DeletionBlockers) -> VmKind:
+def _kind_of(
+    member: Member, now: datetime, blockers: DeletionBlockers, out: frozenset[str]
+) -> VmKind:
     phase = classify(member.instance, now)
-    if phase is Phase.DELETING:
-        return VmKind.DELETING
+    if phase is Phase.DELETING or (phase is Phase.RUNNING and member.name in out):
+        return VmKind.DELETING if phase is Phase.DELETING else VmKind.DRAINED
     blocker = blockers.by_name.get(member.name)
     if blocker and blocker.reason in _LOCKED:
         return VmKind.LOCKED

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.phase import LEAVING
 from controller.core.report.conditions import PassFacts, conditions_after
 from controller.core.report.status import ConditionStatus
+from controller.formats.documents.disruption_entries import disruption_entry
 from controller.formats.text import time_text
 from controller.formats.views.instance_facts import instances_of
 from controller.formats.views.phrases import moment
@@ -123,8 +124,11 @@ class FleetFacts:
 def instance_documents(fleet_view: FleetView) -> list[dict[str, Json]]:
     """Return the facts of all instances as JSON. ``replacing``: another instance is created in place of this one."""
     replacing = frozenset(fleet_view.plan.replacing)
+    work: dict[str, dict[str, Json]] = {
+        one.instance: {"disruption": disruption_entry(one)} for one in fleet_view.plan.disruptions
+    }
     return [
-        one.document() | {"replacing": one.name in replacing}
+        one.document() | {"replacing": one.name in replacing} | work.get(one.name, {})
         for one in instances_of(fleet_view.observed_fleet)
     ]
 

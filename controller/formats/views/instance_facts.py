@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.members import extensions
@@ -10,17 +10,20 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Reason
+from controller.core.records.marks import out_of_service
 from controller.core.records.progress import key_of_pool, read_progress
 from controller.core.records.versions import has_digest, version_of
 from controller.core.report import disruption_notes
 from controller.core.rollout.members import is_updated
 from controller.formats.text import time_text
-from controller.formats.views.phrases import lock_word, moment, place_word
+from controller.formats.views.phrases import lock_word, moment, place_word, state_word
 from controller.formats.views.plan_rows import awaits_fleet_deletion
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
     from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -35,7 +38,7 @@ class InstanceFacts:
 
     ``owned``: Evenkeel manages it. ``updated``: Evenkeel created it with the current template and a size of its pool.
     ``obstacle``: what prevents its deletion, None if nothing does.
-    ``failure``: why its last operation or an extension failed.
+    ``failure``: why its last operation or an extension failed. ``out_of_service``: it runs, but is drained or being restarted.
     """
 
     name: str
@@ -52,6 +55,13 @@ class InstanceFacts:
     created_at: datetime | None
     failure: Failure | None
     pool: str = ""
+    out_of_service: bool = False
+    adopted: bool = False
+
+    @property
+    def state(self) -> str:
+        """The phase, and whether the VM is out of service."""
+        return state_word(self.phase, out_of_service=self.out_of_service)
 
     @property
     def place(self) -> str:
@@ -89,6 +99,7 @@ class InstanceFacts:
             if self.failure is None
             else {"code": self.failure.code, "message": self.failure.message},
             "pool": self.pool,
+            **({"outOfService": True} if self.out_of_service else {}),
         }
 
 
@@ -96,9 +107,14 @@ def instances_of(observed_fleet: ObservedFleet) -> tuple[InstanceFacts, ...]:
     """Return the facts of all instances of a scale set by name, including unmanaged ones."""
     blockers, observed = observed_fleet.blockers(), observed_fleet.observed
     pools = assign_pools(observed_fleet.fleet, observed.owned, observed.observed_at)
-    return tuple(
+    out = out_of_service(observed)
+    found = (
         _facts(member, observed_fleet, pools.get(member.name), blockers.by_name.get(member.name))
         for member in observed.members
+    )
+    return tuple(
+        replace(one, out_of_service=True) if one.name in out and one.phase is Phase.RUNNING else one
+        for one in found
     )
 
 
@@ -112,15 +128,17 @@ def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
     if found is None:
         return ""
     if found.reason is Reason.DRIFTED and found.stage is Stage.PENDING:
-        return _rollout_words(plan, facts)
+        return _rollout_words(plan, facts, found)
     return f"it {disruption_notes.describe(found, None)}"
 
 
-def _rollout_words(plan: Plan, facts: InstanceFacts) -> str:
-    if facts.obstacle:
+def _rollout_words(plan: Plan, facts: InstanceFacts, found: Disruption) -> str:
+    is_replaced = found.action is Action.REPLACE
+    if facts.obstacle and is_replaced:
         return "a rollout will replace it when it can be deleted"
     waits = (one.waits for one in plan.rollouts if one.pool == facts.pool and one.waits)
-    return "; the rollout waits: ".join(["a rollout will replace it", *waits])
+    what = "replace it" if is_replaced else "update it in place"
+    return "; the rollout waits: ".join([f"a rollout will {what}", *waits])
 
 
 def deletable_words(facts: InstanceFacts) -> str:
@@ -156,6 +174,7 @@ def _facts(
         created_at=found.created_at,
         failure=found.failure or extensions.failure_of(found),
         pool=member.pool or "",
+        adopted=member.adopted,
     )
 
 

@@ -46,3 +46,8 @@ def lock_word(obstacle: tuple[str, str] | None, *, owned: bool) -> str:
     # The detail of a lock starts with its level, which is more precise than the reason.
     first = detail.partition(" ")[0]
     return first if first in {"CanNotDelete", "ReadOnly"} else reason
+
+
+def state_word(phase: str, *, out_of_service: bool) -> str:
+    """Return the column STATE of a VM: ``Running``, or ``Running,OutOfService`` if it is drained or being restarted."""
+    return f"{phase},OutOfService" if out_of_service else phase

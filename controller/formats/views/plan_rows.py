@@ -19,14 +19,23 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
-from controller.core.report import rollout_notes
+from controller.core.report import disruption_notes, rollout_notes
 from controller.core.report.status import compute_status
+from controller.formats.views.disruption_rows import (
+    action_words,
+    change_sentences,
+    changed_in_place,
+    disruption_rows,
+    hook_sentences,
+)
 from controller.formats.views.phrases import counted, moment, place_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.steps import Plan, SpreadReport, Step, Victim
+    from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.observed_fleet import ObservedFleet
     from providers.base import Instance
 
@@ -46,6 +55,8 @@ MEANINGS: Mapping[Symbol, str] = {
     Symbol.CHANGE: "change",
     Symbol.REPLACE: "replace",
 }
+
+_CHANGES = (Tag, Install, Operate, Traffic)
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +93,30 @@ class PlanView:
         fleet, observed = self.observed_fleet.fleet, self.observed_fleet.observed
         return compute_status(fleet, observed, self.plan).mismatch
 
+    @property
+    def disruptions(self) -> tuple[DisruptionRow, ...]:
+        """The work on single VMs."""
+        seen = self.observed_fleet
+        return disruption_rows(self.plan, seen.observed.observed_at if seen else None)
+
+    @property
+    def notes(self) -> list[str]:
+        """The notes without what ``disruptions`` shows, with what rollouts change and which hooks are called."""
+        plan, seen = self.plan, self.observed_fleet
+        now = seen.observed.observed_at if seen else None
+        shown = set(disruption_notes.waiting_notes(plan.disruptions, (), now)) if now else set()
+        details = tuple(one.waits.detail for one in plan.disruptions if one.waits)
+        shorter = {
+            rollout_notes.describe(one): rollout_notes.describe(replace(one, waits=""))
+            for one in plan.rollouts
+            if one.waits.endswith(details) and one.state != "Paused"
+        }
+        return [
+            *(shorter.get(note, note) for note in notes_of(plan) if note not in shown),
+            *change_sentences(plan),
+            *hook_sentences(seen.fleet if seen else None, plan),
+        ]
+
 
 @dataclass(frozen=True, slots=True)
 class Unplanned:
@@ -97,7 +132,7 @@ class Totals:
     """Counts over all plans and their later passes, so that they cover everything that a change of the specs leads to.
 
     ``delete`` counts VMs, scale sets and orphaned resources (``swept``). A replacement counts in ``create`` and in
-    ``delete``. ``later`` are the creations and deletions of later passes, ``released`` fleets that are no longer managed.
+    ``delete``. ``later`` are the changes of later passes, ``released`` fleets that are no longer managed.
     ``obstacles`` are the blocked changes without which a fleet does not match its spec. ``new_sets`` are the scale sets to
     create; ``create`` counts only VMs.
     """
@@ -151,8 +186,35 @@ def rows_of(view: PlanView) -> tuple[Row, ...]:
 
 
 def later_rows(view: PlanView) -> tuple[Row, ...]:
-    """Return one row for each creation and deletion of later passes."""
-    return _rows_of(view, view.plan.later)
+    """Return one row for each creation and deletion of later passes, and for each VM that they change in place."""
+    seen = view.observed_fleet
+    known = {one.name: one.instance for one in seen.observed.members} if seen else {}
+    changes = (
+        _vm_row(
+            one.instance, known.get(one.instance), one.reason, f"{action_words(one)}: {one.why}"
+        )
+        for one in _changed_later(view.plan)
+    )
+    return (*_rows_of(view, view.plan.later), *changes)
+
+
+def _changed_later(plan: Plan) -> list[Disruption]:
+    """Return the work on VMs that stay for which this pass sends no request."""
+    now = {step.instance for step in plan.steps if isinstance(step, _CHANGES)}
+    handled = now | _deleted(plan)
+    return [one for one in changed_in_place(plan) if one.instance not in handled]
+
+
+def _deleted(plan: Plan) -> set[str]:
+    steps = (step for step in (*plan.steps, *plan.later) if isinstance(step, Delete))
+    return {one.instance for step in steps for one in step.victims}
+
+
+def _changed(plan: Plan) -> set[str]:
+    """Return the VMs that this pass or a later one changes. The drain of a VM is part of its deletion."""
+    found = {step.instance for step in plan.steps if isinstance(step, Tag | Install | Operate)}
+    drained = {step.instance for step in plan.traffic} - _deleted(plan)
+    return found | drained | {one.instance for one in _changed_later(plan)}
 
 
 def _rows_of(view: PlanView, steps: Iterable[Step]) -> tuple[Row, ...]:
@@ -165,12 +227,7 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
     """Add up plans. The changes of a plan that waits for approval are included."""
     steps = [step for plan in plans for step in (*plan.steps, *plan.later)]
     creates = [step for step in steps if isinstance(step, Create)]
-    changed = {
-        (plan.fleet, step.instance)
-        for plan in plans
-        for step in plan.steps
-        if isinstance(step, Tag | Install | Operate | Traffic)
-    }
+    changed = {(plan.fleet, name) for plan in plans for name in _changed(plan)}
     victims = sum(len(step.victims) for step in steps if isinstance(step, Delete))
     sets = sum(isinstance(step, DeleteSet) for step in steps)
     orphans = {step.leftover for step in steps if isinstance(step, Sweep) and not step.marks}
@@ -183,7 +240,7 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
         blocked=sum(len(plan.blocked) for plan in plans),
         waiting=sum(plan.awaits_approval for plan in plans),
         swept=len({step.leftover for step in steps if isinstance(step, Sweep)}),
-        later=_count(step for plan in plans for step in plan.later),
+        later=sum(_count(plan.later) + len(_changed_later(plan)) for plan in plans),
         released=sum(plan.released for plan in plans),
         obstacles=sum(len(plan.obstacles) for plan in plans),
         new_sets=sum(isinstance(step, EnsureSet) for step in steps),
@@ -193,11 +250,13 @@ def totals_of(plans: Sequence[Plan]) -> Totals:
 def _unchanged(plan: Plan) -> int:
     """Count the VMs that neither this pass nor a later one changes."""
     steps = (*plan.steps, *plan.later)
-    counted_already = {step.instance for step in steps if isinstance(step, Create | Tag | Install)}
+    counted_already = {
+        step.instance for step in steps if isinstance(step, Create | Tag | Install | Operate)
+    }
     deleted = {
         one.instance for step in plan.later if isinstance(step, Delete) for one in step.victims
     }
-    return plan.unchanged - len(deleted - counted_already)
+    return plan.unchanged - len((deleted | _changed(plan)) - counted_already)
 
 
 def _count(steps: Iterable[Step]) -> int:
@@ -226,13 +285,23 @@ def why_unchanged(views: Sequence[PlanView]) -> str:
     if any(plan.creating or plan.deleting or plan.installing for plan in plans):
         return "Earlier changes are still in progress"
     others = [
-        f"{view.plan.fleet} does not match its spec: {without_blocked(view.plan, view.mismatch)}"
+        f"{view.plan.fleet} does not match its spec: {_short_mismatch(view)}"
         for view in views
         if view.mismatch
     ]
     if others:
         return "; ".join(others)
     return "The fleet matches its spec" if len(views) == 1 else "All fleets match their specs"
+
+
+def _short_mismatch(view: PlanView) -> str:
+    """Return why a fleet does not match its spec, without the details of a rollback, which are a note."""
+    text = view.mismatch
+    for one in view.plan.rollouts:
+        if one.is_rolled_back:
+            where = f" of pool {one.pool}" if one.pool else ""
+            text = text.replace(rollout_notes.describe(one), f"the rollout{where} was rolled back")
+    return without_blocked(view.plan, text)
 
 
 def spread_sentence(spread: SpreadReport) -> str:
@@ -317,6 +386,8 @@ def _set_row(step: EnsureSet) -> Row:
 
 
 def _create_row(step: Create) -> Row:
+    why = f"replaces {step.replaces}: {step.why}" if step.replaces else step.why
+    why += f"; image version {step.image_version}" if step.image_version else ""
     return Row(
         Symbol.REPLACE if step.replaces else Symbol.CREATE,
         step.instance,
@@ -324,7 +395,7 @@ def _create_row(step: Create) -> Row:
         step.size,
         step.priority,
         step.reason,
-        f"replaces {step.replaces}: {step.why}" if step.replaces else step.why,
+        why,
         step.runner_up,
     )
 
@@ -348,12 +419,16 @@ def _change_row(step: Tag | Install | Operate | Traffic, instance: Instance | No
         why = f"{step.what}: {why}"
     elif isinstance(step, Traffic):
         why = f"{'stop' if step.stops else 'allow'} new connections: {why}"
+    return _vm_row(step.instance, instance, step.reason, why)
+
+
+def _vm_row(name: str, instance: Instance | None, reason: str, why: str) -> Row:
     return Row(
         Symbol.CHANGE,
-        step.instance,
+        name,
         place_of(instance.zone, instance.fault_domain) if instance else "",
         instance.size if instance else "",
         instance.priority if instance else "",
-        step.reason,
+        reason,
         why,
     )
