@@ -191,8 +191,8 @@ def test_drained_vm_is_not_shown_as_serving() -> None:
 
 def test_saved_observation_has_no_template() -> None:
     """A saved observation keeps missing images, and contains neither earlier templates nor their user data."""
-    life = Lifecycle(update={}, template={"userData": "first-secret"})
-    life.edit(template={"userData": "second"})
+    life = Lifecycle(update={}, template={"userData": {"text": "first-secret"}})
+    life.edit(template={"userData": {"text": "second"}})
     one_pass(life)
     observed = replace(life.view.observed_fleet.observed, missing_images=frozenset({"{}"}))
     [earlier] = {one.template.document["userData"] for one in observed.owned if one.template}
@@ -255,7 +255,7 @@ def test_l53_no_output_says_that_a_rolled_back_fleet_matches() -> None:
 
 def test_surge_does_not_count_as_skew() -> None:
     """No note and no condition reports a skew that ends when the replaced VM is deleted."""
-    life = Lifecycle(update={}, replicas=4)
+    life = Lifecycle(update={"maxSurge": 2, "steps": []}, replicas=4)
     first = len(life.reports)
     life.edit("2.0.0")
     converge(life)

@@ -140,7 +140,8 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
             started.setdefault(outcome.verb, set()).add(outcome.instance)
     deleting = started.get(Verb.DELETE, set()) | set(plan.deleting)
     creating = (started.get(Verb.CREATE, set()) | set(plan.creating)) - deleting
-    installed = started.get(Verb.OPERATE, set()) & {step.instance for step in plan.installs}
+    operated = {step.instance for step in plan.operations}
+    installed = started.get(Verb.OPERATE, set()) - operated
     installing = (installed | set(plan.installing)) - deleting
     texts = (
         (creating, "creating {}", "VM"),

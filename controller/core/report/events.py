@@ -30,7 +30,6 @@ class EventReason(StrEnum):
     ROLLED_BACK = "RolledBack"
     ROLLOUT_DONE = "RolloutDone"
     MARKED = "Marked"
-    DRAINING = "Draining"
     TRAFFIC_STOPPED = "TrafficStopped"
     TRAFFIC_RESTORED = "TrafficRestored"
     OPERATION_REQUESTED = "OperationRequested"
@@ -65,7 +64,7 @@ LIFECYCLE = frozenset(
         EventReason.ROLLED_BACK,
         EventReason.ROLLOUT_DONE,
         EventReason.MARKED,
-        EventReason.DRAINING,
+        Prevented.DRAINING,
         EventReason.TRAFFIC_STOPPED,
         EventReason.TRAFFIC_RESTORED,
         EventReason.OPERATION_REQUESTED,

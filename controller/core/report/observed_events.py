@@ -8,7 +8,7 @@ from controller.core.cleanup.orphan_deletion import marked_since
 from controller.core.members import extensions
 from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.records.marks import marks_by_name
 from controller.core.records.progress import State, key_of_pool, read_progress, word
 from controller.core.report import disruption_notes
@@ -123,7 +123,7 @@ def disruption_events(
         if one.stage is Stage.DRAINING and not was_draining:
             words = "on request" if what == "drained" else f"before it is {what}"
             words = f"taken out of service {words}"
-            yield Event(plan.fleet, one.instance, EventReason.DRAINING, words, at=at)
+            yield Event(plan.fleet, one.instance, Prevented.DRAINING, words, at=at)
 
 
 def failure_text(instance: Instance) -> str:

@@ -59,6 +59,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.IN_PROGRESS: "wait until the VM serves again",
     Prevented.REFUSED: "remove the cause that Azure names, such as a missing right or a lock",
     Prevented.REPAIR_FAILED: "repair the VM yourself, or replace it with `evenkeel replace`",
+    Prevented.DATA_DISKS: "save the data, then set `update.dataDisks` to `Discard`",
 }
 """The remedy for each reason that blocks a change."""
 
