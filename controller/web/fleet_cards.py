@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from controller.formats.views.observed_fleet import ObservedFleet
+from controller.formats.views.rollout_picture import rollout_pictures
 from controller.web.fleet_health import HealthLevel, accepted_in, health_of
-from controller.web.rollout_picture import rollout_pictures
 from controller.web.svg import draw
 from controller.web.zone_cells import lanes_of
 
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from controller.core.report.status import Status
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.engine.reconcile.pass_report import PassReport
+    from controller.formats.views.rollout_picture import RolloutPicture
     from controller.web.fleet_health import FleetHealth
-    from controller.web.rollout_picture import RolloutPicture
     from controller.web.svg import Picture
     from controller.web.zone_cells import Lane
 

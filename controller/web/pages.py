@@ -32,10 +32,10 @@ from controller.formats.views.plan_rows import (
     rows_of,
     spread_sentence,
 )
+from controller.formats.views.rollout_picture import LOOKS
 from controller.web import svg
 from controller.web.fleet_cards import CardCache, headline, observed_fleet_of, with_problems
 from controller.web.fleet_health import SYMBOLS
-from controller.web.rollout_picture import LOOKS
 from controller.web.zone_cells import LABELS, kinds_in
 from providers.moved import forward
 

@@ -59,10 +59,10 @@ groups:
           runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolledBack.md
       - alert: EvenkeelRolloutPaused
         expr: max by (job, namespace, fleet) (evenkeel_rollout_state{state="Paused", cause=""}) == 1
-        for: 24h
+        for: 4h
         labels: {severity: warning}
         annotations:
-          summary: 'The rollout of fleet {{ $labels.fleet }} has been paused for a day.'
+          summary: 'The rollout of fleet {{ $labels.fleet }} has been paused for four hours.'
           runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutPaused.md
       - alert: EvenkeelRolloutStuck
         expr: max by (job, namespace, fleet) (evenkeel_rollout_stuck) == 1

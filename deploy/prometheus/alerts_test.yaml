@@ -248,8 +248,8 @@ tests:
     input_series:
       - {series: 'evenkeel_rollout_state{fleet="web", state="RolledBack", cause="Failed", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
       - {series: 'evenkeel_rollout_state{fleet="api", state="RolledBack", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
-      - {series: 'evenkeel_rollout_state{fleet="mail", state="Paused", instance="a", job="evenkeel", namespace="prod"}', values: 1x1450}
-      - {series: 'evenkeel_rollout_state{fleet="queue", state="Paused", cause="Failed", instance="a", job="evenkeel", namespace="prod"}', values: 1x1450}
+      - {series: 'evenkeel_rollout_state{fleet="mail", state="Paused", instance="a", job="evenkeel", namespace="prod"}', values: 1x245}
+      - {series: 'evenkeel_rollout_state{fleet="queue", state="Paused", cause="Failed", instance="a", job="evenkeel", namespace="prod"}', values: 1x245}
       - {series: 'evenkeel_rollout_stuck{fleet="queue", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
       - {series: 'evenkeel_rollout_stuck{fleet="mail", instance="a", job="evenkeel", namespace="prod"}', values: 0x30}
       - {series: 'evenkeel_fleet_disruptions{fleet="db", reason="Drifted", stage="Draining", waits="DrainStuck", instance="a", job="evenkeel", namespace="prod"}', values: 1x30}
@@ -263,13 +263,13 @@ tests:
             exp_annotations:
               summary: The rollout of fleet web has failed and is rolled back.
               runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolledBack.md
-      - {alertname: EvenkeelRolloutPaused, eval_time: 23h, exp_alerts: []}
+      - {alertname: EvenkeelRolloutPaused, eval_time: 239m, exp_alerts: []}
       - alertname: EvenkeelRolloutPaused
-        eval_time: 1445m
+        eval_time: 241m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: mail}
             exp_annotations:
-              summary: The rollout of fleet mail has been paused for a day.
+              summary: The rollout of fleet mail has been paused for four hours.
               runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/runbooks/EvenkeelRolloutPaused.md
       - {alertname: EvenkeelRolloutStuck, eval_time: 9m, exp_alerts: []}
       - alertname: EvenkeelRolloutStuck

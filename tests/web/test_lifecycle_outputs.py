@@ -105,7 +105,7 @@ STORIES: dict[Reason, tuple[dict[str, Any], Callable[[Lifecycle], object]]] = {
 
 
 @pytest.mark.parametrize("reason", [cause.reason for cause in CAUSES])
-def test_l33_each_reason_appears_in_plan_event_and_metric(reason: Reason) -> None:
+def test_l33_each_reason_is_shown(reason: Reason) -> None:
     """Each reason of the table is named by the plan in all formats, an event, a metric and the page."""
     spec, happen = STORIES[reason]
     life = Lifecycle(**spec)
@@ -128,7 +128,7 @@ def test_l33_each_reason_appears_in_plan_event_and_metric(reason: Reason) -> Non
     assert reason in page_of(life)
 
 
-def test_plan_of_an_edit_names_disks_and_hooks() -> None:
+def test_plan_names_disks_and_hooks() -> None:
     """The first plan after an edit says what changes, which data disks are deleted, and which hooks are called."""
     update = {"dataDisks": "Discard", "steps": [{"members": 1, "bakeMinutes": 1, "gate": "smoke"}]}
     life = Lifecycle(update=update, drain=DRAIN, template=ONE_DISK)
@@ -160,7 +160,7 @@ def test_updates_in_place_are_counted() -> None:
     assert progress == "updating 1 VM in place; 0 of 3 up to date"
 
 
-def test_drained_vm_is_not_shown_as_serving() -> None:
+def test_drained_vm_is_out_of_service() -> None:
     """While a hook drains a VM, all outputs show it as out of service, and say once what it waits for."""
     life = Lifecycle({"consul": [HookResult.PENDING]}, update={}, drain=DRAIN)
     life.edit("2.0.0")
@@ -191,8 +191,8 @@ def test_drained_vm_is_not_shown_as_serving() -> None:
 
 def test_saved_observation_has_no_template() -> None:
     """A saved observation keeps missing images, and contains neither earlier templates nor their user data."""
-    life = Lifecycle(update={}, template={"userData": {"text": "first-secret"}})
-    life.edit(template={"userData": {"text": "second"}})
+    life = Lifecycle(update={}, template={"userData": {"inline": "first-secret"}})
+    life.edit(template={"userData": {"inline": "second"}})
     one_pass(life)
     observed = replace(life.view.observed_fleet.observed, missing_images=frozenset({"{}"}))
     [earlier] = {one.template.document["userData"] for one in observed.owned if one.template}
@@ -201,7 +201,7 @@ def test_saved_observation_has_no_template() -> None:
     assert read_observation(saved, "saved", [life.fleet])["web"].missing_images == {"{}"}
 
 
-def test_each_event_of_a_rollout_occurs_once() -> None:
+def test_each_event_occurs_once() -> None:
     """A rollout with a pause and a hook that fails twice reports each event once; a new process repeats none."""
     answers = [HookResult.FAILED, HookResult.FAILED, HookResult.DONE]
     life = Lifecycle({"consul": answers}, update={}, drain=DRAIN, replicas=2)
@@ -235,7 +235,7 @@ def test_restart_is_not_an_extension() -> None:
     ]
 
 
-def test_l53_no_output_says_that_a_rolled_back_fleet_matches() -> None:
+def test_l53_outputs_after_a_rollback() -> None:
     """After a rollback all outputs say so, none says that the fleet matches its spec, and no VM counts as updated."""
     life = Lifecycle(update={})
     break_template(life)

@@ -9,7 +9,7 @@ from controller.cli.output.plan_text import disruption_lines
 from controller.core.model.phase import Phase
 from controller.core.model.reasons import Reason
 from controller.core.report.rollout_notes import TAGS_LOST, has_lost_tags
-from controller.formats.documents.disruption_entries import disruption_of, lifecycle_entries
+from controller.formats.views.disruption_entries import disruption_of, lifecycle_entries
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,

@@ -24,9 +24,9 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
-from controller.formats.documents.disruption_entries import lifecycle_entries
 from controller.formats.documents.reading import FORMAT_VERSION
 from controller.formats.text import time_text
+from controller.formats.views.disruption_entries import lifecycle_entries
 from controller.formats.views.disruption_rows import later_hooks
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.used_groups import own_group, used_groups

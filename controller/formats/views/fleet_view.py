@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from controller.core.model.phase import LEAVING
 from controller.core.report.conditions import PassFacts, conditions_after
 from controller.core.report.status import ConditionStatus
-from controller.formats.documents.disruption_entries import disruption_entry
 from controller.formats.text import time_text
+from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.instance_facts import instances_of
 from controller.formats.views.phrases import moment
 from providers.base import Priority

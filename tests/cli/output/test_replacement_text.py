@@ -64,7 +64,12 @@ def test_unfinished_rollout(shell: Shell) -> None:
 def test_repair_is_awaited(shell: Shell) -> None:
     """``explain`` announces the repair of an unhealthy VM, and ``reconcile`` waits for it."""
     path = shell.spec(replicas=6)
-    edit(shell, path, "  placement:", "  repair: {graceMinutes: 20}\n  placement:")
+    edit(
+        shell,
+        path,
+        "  placement:",
+        "  repair: {graceMinutes: 20, actions: [Replace]}\n  placement:",
+    )
     edit(shell, path, "  template:", "  template:\n    health: {protocol: tcp, port: 80}")
     (shell.folder / "unhealthy.yaml").write_text(UNHEALTHY, encoding="utf-8")
     shell.run(

@@ -224,7 +224,7 @@ def _steps(fleet: Fleet, one: PoolRollout) -> tuple[StepView, ...]:
     return tuple(
         StepView(
             f"all {counted(size, 'VM')}" if size == one.desired > 1 else counted(size, "VM"),
-            ", ".join(filter(None, (bake and f"bake {bake} min", gate and f"gate {gate}"))),
+            ", ".join(filter(None, (f"bake {bake} min" if bake else "", gate and f"gate {gate}"))),
             "passed" if number < present else "present" if number == present else "ahead",
         )
         for number, (size, bake, gate) in enumerate(parts, 1)
