@@ -14,6 +14,7 @@ from tests.harness.simulation.spec_repository import SECOND
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
+    from controller.core.report.events import Event
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
     from tests.harness.simulation.process import Process
@@ -38,6 +39,11 @@ class LogChecks:
             self._check_spec_event(event, facts)
         self._report("I19", containment.no_part_breaks(event, facts))
 
+    def write_event(self, one: Event, at: datetime) -> None:
+        """Count an event of a rollout, or of the work on a VM."""
+        del at
+        self._world.record.hit(f"logged {one.reason}")
+
     def write(self, report: PassReport) -> None:
         """Handle the report of a pass."""
         world = self._world
@@ -52,6 +58,8 @@ class LogChecks:
         if plan is not None:
             for blocked in plan.blocked:
                 world.record.hit(f"prevented {blocked.reason}")
+            for waits in filter(None, (one.waits for one in plan.disruptions)):
+                world.record.hit(f"waits for {waits.reason}")
             if plan.approval is not None and not plan.approval.given:
                 world.record.hit("approval awaited")
             if plan.overshoot_frozen:

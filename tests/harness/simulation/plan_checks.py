@@ -18,6 +18,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.model.tags import REPLACES
 from controller.core.scale.victim_reasons import UNANSWERED
+from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.spec_traits import Traits
 
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
 Check = Callable[["Observed", "Plan"], Iterator[str]]
 
 _CAP_PERCENT = 10
-_CHOSEN = frozenset(Stage) - {Stage.PENDING, Stage.MARKED}
 
 
 def violations(
@@ -69,19 +69,19 @@ def violations(
             and not report.memory.half_open
             and traits.is_plainly_spread
             and not (fleet and fleet.placement.excluded)
-            and not _victims_were_chosen_earlier(seen, part)
+            and not _marks_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
             found += [("spread", words) for words in spread_is_even(seen, part)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
 
 
-def _victims_were_chosen_earlier(observed: Observed, plan: Plan) -> bool:
-    """Whether a scale-in may delete VMs wherever they are: those that it has drained, or substitutes of restarted VMs."""
-    others = (one for one in plan.disruptions if one.instance not in plan.replacing)
-    return any(one.stage in _CHOSEN for one in others) or any(
-        REPLACES in one.instance.tags for one in _victims(observed, plan)
-    )
+def _marks_decide(observed: Observed, plan: Plan) -> bool:
+    """Whether other marks than those of VMs with a substitute affect the spread, or a substitute is deleted."""
+    marked = (one for one in plan.disruptions if one.stage is not Stage.PENDING)
+    return any(
+        one.instance not in plan.replacing or one.action is not Action.REPLACE for one in marked
+    ) or any(REPLACES in one.instance.tags for one in _victims(observed, plan))
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:

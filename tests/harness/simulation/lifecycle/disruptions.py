@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -102,7 +102,7 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
     if not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
-    excused = one.others(pool, _not_waited_for)
+    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
     return max(least, min(1, limits.wanted - limits.missing))
 
@@ -163,7 +163,9 @@ def _is_true(truth: LifecycleChecker, one: Disruption) -> bool:
             rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
             is_changing = ">" in vm.tags.get(tags.TEMPLATE, "")
             return (
+                # A rollback may begin in the pass that deletes a VM which has failed.
                 is_changing
+                or (vm.name in truth.seen_unhealthy and not one.was_healthy)
                 or any(
                     version_of(m.vms.get(vm.name, vm)) != version_in(one.pool) for m in one.moments
                 )

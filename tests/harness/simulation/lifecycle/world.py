@@ -273,8 +273,9 @@ class LifecycleWorld(World):
             for one in plan.disruptions
             if one.stage is not Stage.RESTING and one.instance not in left
         ]
-        is_busy = work or any(plan.steps or plan.leaving is not None for plan in plans)
-        if not is_busy and not any(endings.unfinished(self, fleet, now)):
+        if any(plan.steps or plan.leaving is not None for plan in plans):
+            return None
+        if not work and not any(endings.unfinished(self, fleet, now)):
             return ""
         is_timed = any(one.waits and one.waits.until for one in work)
         if self.now - since < _STOPPED_SECONDS or (is_timed and not self._has_bad_vms(ref)):
