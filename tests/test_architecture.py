@@ -98,6 +98,7 @@ COMPOSE = {
     "controller.engine.setup.compose": "providers.simulated providers.azure",
     "controller.engine.setup.leases": "providers.azure",
     "controller.cli.simulation.run_demo": "providers.simulated controller",
+    "controller.cli.simulation.run_rollout": "providers.simulated",
     "controller.cli.commands.emulator": "providers.emulator providers.simulated",
 }
 """Modules that create providers, and what they may import beyond their layer."""

@@ -31,12 +31,15 @@ _SUMMARIES = {
     "validate": "Check spec files; needs no network and no account.",
     "reconcile": "Change fleets to match their specs, or show the plan.",
     "replace": "Replace instances: create new ones, then delete the old.",
-    "rollout": "Show, pause, resume or restart the rollout of a fleet.",
+    "rollout": "Show, pause, undo or restart the rollout of a fleet.",
     "start": "Start a stopped instance.",
     "stop": "Stop an instance.",
     "deallocate": "Stop an instance and release its host.",
     "restart": "Restart an instance.",
     "redeploy": "Move an instance to another host.",
+    "reimage": "Give an instance a new OS disk.",
+    "drain": "Take an instance out of service, or put it back.",
+    "hold": "Keep an instance from being deleted or changed.",
     "run": "Run the daemon: reconcile continuously and serve status.",
     "observe": "Print the state of fleets as the provider reports it.",
     "get": "List fleets, instances or events.",
@@ -57,7 +60,11 @@ _SUMMARIES = {
 _MODULES = {
     "replace": "instances.replace",
     "rollout": "instances.rollout",
-    **dict.fromkeys(("start", "stop", "deallocate", "restart", "redeploy"), "instances.power"),
+    "hold": "instances.hold",
+    **dict.fromkeys(
+        ("start", "stop", "deallocate", "restart", "redeploy", "reimage", "drain"),
+        "instances.power",
+    ),
 }
 """Modules that are not called like their command."""
 

@@ -1,161 +1,106 @@
-"""The command ``rollout``: shows, pauses, continues or restarts the rollouts of a fleet."""
+"""The commands ``rollout pause``, ``resume``, ``undo``, ``restart`` and ``promote``."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from controller.cli.change.audit_recording import Recording
-from controller.cli.change.scale_set_tags import TagChange, change_tags, observed_of
-from controller.cli.inspect.load_specs import load_specs, select_one
-from controller.cli.inspect.open_provider import open_provider
+from controller.cli.change import instance_checks
+from controller.cli.change.scale_set_tags import CommandOptions, TagChange, open_access
+from controller.cli.inspect.fleet_context import context_of
+from controller.cli.inspect.load_specs import select_one
+from controller.cli.inspect.rollout_status import daemon_with_other_template
 from controller.cli.terminal.exit_codes import CommandError, Exit
-from controller.cli.terminal.screen import legible
-from controller.core.model.observed import Memory
 from controller.core.model.tags import ROLLOUT
-from controller.core.plan import observe_context
-from controller.core.rollout import control
-from controller.engine.reconcile.reconciler import run_pass
+from controller.core.records.progress import Pause, State, format_progress, read_progress
+from controller.core.rollout import advance, control
+from controller.core.rollout.control import Command
 
 if TYPE_CHECKING:
-    from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.options.recording import RecordingOptions
-    from controller.cli.terminal.printer import Printer
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Observed
-    from controller.core.model.steps import Plan
-    from controller.engine.reconcile.pass_report import PassReport
-    from controller.sources.allowed_groups import AllowedGroup
-    from controller.spec.values import Fleet
-    from providers.base import Json
 
 _DONE = {
-    control.Command.PAUSE: "Paused: no other VM of {} is replaced until you resume",
-    control.Command.RESUME: "Resumed: the rollout of {} continues",
-    control.Command.RESTART: "Restarted: all VMs of {} are replaced, a few at a time",
+    Command.PAUSE: "Paused: no other VM of {} is replaced until you resume",
+    Command.RESUME: "Resumed: the rollout of {} continues",
+    Command.RESTART: "Restarted: all VMs of {} are replaced, a few at a time",
+    Command.UNDO: "Undone: the VMs of {} return to the earlier template",
+    Command.PROMOTE: "Promoted: the rollout of {} skips the rest of its present step",
 }
-_BAR = 20
+_UNDONE = "This lasts until the template is edited. To make the fleet match its spec again, revert the edit."
+_NOT_STORED = "use the state directory (--state-dir) or lease container (EVENKEEL_LEASE) of the daemon, or revert the edit of the spec"
 
 
-@dataclass(frozen=True, slots=True)
-class RolloutRequest:
-    """The options of ``rollout``. ``action`` None: only show the rollout."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RolloutRequest(CommandOptions):
+    """The options of ``rollout``."""
 
     fleet: str
-    action: control.Command | None
-    paths: tuple[str, ...]
-    source: ProviderOptions
-    printer: Printer
-    recording: RecordingOptions
-    allowed_groups: tuple[AllowedGroup, ...] = ()
-    dry_run: bool = False
+    action: Command
 
 
 def change_rollout(request: RolloutRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    printer, action = request.printer, request.action
-    printer.message(f"evenkeel: {request.source.sentence}")
-    fleet = select_one(load_specs(request.paths, printer, request.allowed_groups), request.fleet)
+    action, fleet = request.action, select_one(request.load_specs(), request.fleet)
     if not fleet.update.rolling:
         raise CommandError(
             f"fleet {fleet.title} has no rollouts",
-            hint="add spec.update to its spec, such as: update: {}",
+            hint="remove update.type: OnDelete from its spec"
+            if fleet.update.is_given
+            else "add spec.update to its spec, such as: update: {}",
         )
-    if action is None:
-        return _show(request, fleet)
-
-    def values(fleet: Fleet, observed: Observed) -> dict[str, str]:
-        if observed.scale_set is None:
-            raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
-        return {ROLLOUT: control.after_command(_context(fleet, observed), action)}
-
-    if request.dry_run:
-        values(fleet, observed_of(_dry_pass(request, fleet)))
-        if printer.output == "text":
-            printer.data(f"rollout {action.value} {fleet.title}: would be accepted\n")
-        else:
-            printer.document({"fleet": fleet.title, "action": action.value, "dryRun": True})
-        return Exit.DONE
     why = request.recording.sentence(f"rollout {action.value}")
-    recording = Recording(
-        request.recording.audit,
-        request.recording.state_directory,
-        request.paths,
-        command="evenkeel rollout",
-    )
-    change_tags((fleet,), TagChange(values, why), recording, request.source, printer)
-    if printer.output == "text":
-        printer.data(_DONE[action].format(fleet.title) + "\n")
-    else:
-        printer.document({"fleet": fleet.title, "action": action.value})
+    change = TagChange(lambda context: {ROLLOUT: _new_value(context, action)}, why)
+    with open_access(request, "rollout") as access:
+        report = access.composition.run(access.change_tags(fleet, change))
+    headline, *notes = _outcome(context_of(fleet, report), action)
+    if request.dry_run:
+        headline, notes = f"rollout {action.value} {fleet.title}: would be accepted", []
+    document = {"fleet": fleet.title, "action": action.value, "dryRun": request.dry_run}
+    instance_checks.print_outcome(request.printer, headline, notes, document)
     return Exit.DONE
 
 
-def _context(fleet: Fleet, observed: Observed) -> PlanningContext:
-    return observe_context(fleet, observed, Memory(), observed.observed_at)
-
-
-def _dry_pass(request: RolloutRequest, fleet: Fleet) -> PassReport:
-    with open_provider(request.source, read_only=True) as composition:
-        return composition.run(
-            run_pass(
-                fleet,
-                composition.provider,
-                composition.clock,
-                dry_run=True,
-                services=composition.services,
+def _new_value(context: PlanningContext, action: Command) -> str:
+    """Return the value of the tag after a command. Raises ``CommandError`` if it is not possible."""
+    title = context.fleet.title
+    if context.fleet.absent:
+        raise CommandError(f"fleet {title} has no rollouts, because its spec has state: Absent")
+    if host := daemon_with_other_template(context):
+        # The template of this spec must not become the target of the daemon's rollout. A pause cannot wait for that.
+        if action is not Command.PAUSE:
+            raise CommandError(
+                f"the daemon on {host} uses another template for {title} than this spec has",
+                hint="use the same specs as the daemon, or wait until it has read them",
             )
+        stored = read_progress(context.observed).values()
+        return format_progress(
+            replace(one, pause=one.pause or Pause.ASKED, serving_since=None) for one in stored
         )
-
-
-def _show(request: RolloutRequest, fleet: Fleet) -> int:
-    report = _dry_pass(request, fleet)
-    observed_of(report)
-    if report.plan is None:
-        raise CommandError(f"fleet {fleet.title} could not be planned")
-    rows = _rows(report.plan)
-    if request.printer.output == "text":
-        request.printer.data(_text(fleet, rows, report.plan))
-    else:
-        replacing = [{"name": one.instance, "why": one.detail} for one in report.plan.waiting]
-        document: dict[str, Json] = {
-            "fleet": fleet.title,
-            "pools": [*rows],
-            "replacing": [*replacing],
-        }
-        request.printer.document(document)
-    return Exit.DONE
-
-
-def _rows(plan: Plan) -> list[dict[str, Json]]:
-    """Return the rollout of each pool."""
-    return [
-        {
-            "pool": one.pool,
-            "state": one.state,
-            "step": one.step,
-            "steps": one.steps,
-            "updated": one.updated,
-            "outdated": one.outdated,
-            "desired": one.desired,
-            "waits": one.waits,
-        }
-        for one in plan.rollouts
-    ]
-
-
-def _text(fleet: Fleet, rows: list[dict[str, Json]], plan: Plan) -> str:
-    lines = [f"{fleet.title}   {plan.desired} desired, {plan.observed} current"]
-    for row in rows:
-        updated, desired = int(str(row["updated"])), int(str(row["desired"]))
-        filled = _BAR * min(updated, desired) // max(1, desired)
-        pool = f"pool {row['pool']}: " if row["pool"] else ""
-        step = f", step {row['step']} of {row['steps']}" if row["outdated"] else ""
-        lines.append(f"  {pool}{row['state']}{step}")
-        lines.append(
-            f"  [{'#' * filled}{'.' * (_BAR - filled)}]  {updated} of {desired} up to date"
+    if context.observed.versions_error and action in {Command.UNDO, Command.RESTART}:
+        raise CommandError(
+            f"the earlier templates of {title} cannot be read: {context.observed.versions_error}"
         )
-        if row["waits"]:
-            lines.append(f"  waiting: {row['waits']}")
-    lines += [f"  -/+ {one.instance}: {one.detail}" for one in plan.waiting]
-    return legible("\n".join(lines)) + "\n"
+    if why := control.refusal(context, action):
+        raise CommandError(
+            f"rollout {action.value} {title} is not possible: {why}",
+            hint=_NOT_STORED * ("not stored" in why),
+        )
+    return control.after_command(context, action)
+
+
+def _outcome(before: PlanningContext, action: Command) -> list[str]:
+    """Say what a command has changed."""
+    title, progress = before.fleet.title, advance.advance(before).values()
+    is_paused = any(one.pause for one in progress)
+    if action is Command.RESUME and not is_paused:
+        return [f"The rollout of {title} is not paused"]
+    lines = [_DONE[action].format(title)]
+    if action is Command.RESTART and all(one.state is State.ROLLED_BACK for one in progress):
+        lines = [f"Restarted: the template in the spec of {title} is tried again"]
+    if action is Command.UNDO:
+        lines.append(_UNDONE)
+    if action is Command.PROMOTE and is_paused:
+        lines.append(f"It stays paused until `evenkeel rollout resume {title}`.")
+    elif action is not Command.PAUSE:
+        lines.append(instance_checks.next_pass(before))
+    return lines

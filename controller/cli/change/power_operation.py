@@ -1,125 +1,291 @@
-"""The commands ``start``, ``stop``, ``deallocate``, ``restart`` and ``redeploy``: one operation on one VM."""
+"""The commands ``start``, ``stop``, ``deallocate``, ``restart``, ``redeploy``, ``reimage`` and ``drain``, each for one VM.
+
+The mark of the VM is written before the request is sent. So a daemon, or a second command, counts the VM as out of service
+before Azure shows that.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from controller.cli.change.audit_recording import Recording, recorded
-from controller.cli.change.scale_set_tags import failure_code, observed_of
-from controller.cli.inspect.load_specs import load_specs, select_one
-from controller.cli.inspect.open_provider import open_provider
+from controller.cli.change import instance_checks
+from controller.cli.change.instance_checks import find_member, marks_value, with_mark
+from controller.cli.change.scale_set_tags import (
+    CommandOptions,
+    NotWrittenError,
+    TagChange,
+    open_access,
+    refused,
+)
+from controller.cli.inspect.fleet_context import context_of
+from controller.cli.inspect.load_specs import select_one
 from controller.cli.terminal.exit_codes import CommandError, Exit
-from controller.core.context.planning_context import build_context
-from controller.core.model.observed import Memory
+from controller.core.model.disruptions import Stage
+from controller.core.model.phase import Answer
 from controller.core.model.reasons import Reason
-from controller.core.model.steps import Install
-from controller.core.replace import power
+from controller.core.model.steps import Operate
+from controller.core.records import marks
+from controller.core.replace import drain, power
 from controller.core.replace.actions import POWER_OPERATIONS
-from controller.engine.reconcile.reconciler import run_pass
-from providers.base import PowerOperation
-from providers.errors import ProviderError
+from controller.core.rollout import advance
+from controller.core.safety import disruption_blockers
+from controller.core.safety.network_preflight import backend_pools_in
+from controller.spec.values import Action
+from providers.base import PowerState
+from providers.errors import OutcomeUnknown, ProviderError
 
 if TYPE_CHECKING:
-    from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.options.recording import RecordingOptions
-    from controller.cli.terminal.printer import Printer
+    from collections.abc import Iterator
+
+    from controller.cli.change.scale_set_tags import FleetAccess
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.core.records.marks import Mark
     from controller.engine.reconcile.pass_report import PassReport
-    from controller.engine.reconcile.reconciler import ProviderWrapper
-    from controller.engine.setup.compose import Composition
-    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
 
-_ACTIONS = {operation: action for action, operation in POWER_OPERATIONS.items()}
+_REQUESTED, _RECORDED, _WITHDRAWN, _UNCHANGED = "requested", "recorded", "withdrawn", "unchanged"
+_IN_DRY_RUN = {
+    _REQUESTED: "would be accepted",
+    _RECORDED: "would be recorded",
+    _WITHDRAWN: "would be withdrawn",
+}
 
 
-@dataclass(frozen=True, slots=True)
-class PowerRequest:
-    """The options of a power operation. ``instance`` is a pair of a fleet and a VM. ``force`` ignores availability."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PowerRequest(CommandOptions):
+    """The options of a command for one VM. ``instance`` is a pair of a fleet and a VM. ``force`` ignores availability and drains."""
 
-    operation: PowerOperation
+    action: Action
     instance: tuple[str, str]
-    paths: tuple[str, ...]
-    source: ProviderOptions
-    printer: Printer
-    recording: RecordingOptions
-    allowed_groups: tuple[AllowedGroup, ...] = ()
     force: bool = False
-    dry_run: bool = False
+    cancel: bool = False
+    erase_os_disk: bool = False
 
     @property
     def verb(self) -> str:
         """The name of the command."""
-        return "stop" if self.operation is PowerOperation.POWER_OFF else self.operation.value
+        return self.action.lower()
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """What a command does after one observation: the tags that it writes, and then prints."""
+
+    member: Member
+    result: str
+    tags: dict[str, str]
+    notes: tuple[str, ...] = ()
 
 
 def operate(request: PowerRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    printer, (name, instance) = request.printer, request.instance
-    printer.message(f"evenkeel: {request.source.sentence}")
-    fleet = select_one(load_specs(request.paths, printer, request.allowed_groups), name)
-    recording = Recording(
-        request.recording.audit,
-        request.recording.state_directory,
-        request.paths,
-        command=f"evenkeel {request.verb}",
+    fleet = select_one(request.load_specs(), request.instance[0])
+    with open_access(request, request.verb) as access:
+        done = access.composition.run(carry_out(request, fleet, access))
+    result = _IN_DRY_RUN.get(done.result, done.result) if request.dry_run else done.result
+    name = done.member.name
+    instance_checks.print_outcome(
+        request.printer,
+        f"{request.verb} {fleet.title}/{name}: {result}",
+        done.notes,
+        {"operation": request.verb, "fleet": fleet.title, "instance": name, "result": result},
     )
-    if request.dry_run:
-        with open_provider(request.source, read_only=True) as composition:
-            composition.run(_check(request, fleet, composition))
-    else:
-        with (
-            open_provider(request.source) as composition,
-            recorded(recording, composition, printer) as wrap_provider,
-        ):
-            composition.run(_operate(request, fleet, composition, wrap_provider))
-    done = "would be accepted" if request.dry_run else "requested"
-    if printer.output == "text":
-        printer.data(f"{request.verb} {fleet.title}/{instance}: {done}\n")
-    else:
-        printer.document({"operation": request.verb, "instance": instance, "result": done})
     return Exit.DONE
 
 
-async def _check(request: PowerRequest, fleet: Fleet, composition: Composition) -> PassReport:
-    """Observe the fleet, and raise ``CommandError`` if the operation should not be made."""
-    report = await run_pass(
-        fleet, composition.provider, composition.clock, dry_run=True, services=composition.services
+async def carry_out(request: PowerRequest, fleet: Fleet, access: FleetAccess) -> Decision:
+    """Write the mark, then send the request if it is due. Raises ``CommandError``."""
+    is_start = request.action is Action.START
+    report = await access.observe(fleet, by_name=not request.cancel)
+    drained = _drained(report)
+
+    def decide(context: PlanningContext) -> Decision:
+        member = find_member(context, request.instance[1], must_stay=not request.cancel)
+        if request.cancel:
+            return _withdraw(request, context, member)
+        return _decide(request, context, member, is_drained=member.name in drained)
+
+    what = (
+        f"withdraws the request to {request.verb}"
+        if request.cancel
+        else f"requests to {request.verb}"
     )
-    observed = observed_of(report)
-    context = build_context(fleet, observed, Memory(), observed.observed_at)
-    member = _member(fleet, context.observed.members, request.instance[1])
-    why = power.refusal(context, member, _ACTIONS[request.operation])
+    why = request.recording.sentence(
+        f"{what} {request.instance[1]}{' with --force' * request.force}"
+    )
+    change = TagChange(
+        lambda context: decide(context).tags, why, by_name=not request.cancel, is_urgent=is_start
+    )
+    try:
+        report = await access.change_tags(fleet, change, report)
+    except NotWrittenError as error:
+        # Starting a VM takes nothing out of service, and may be what ends an outage.
+        if not is_start:
+            raise
+        request.printer.message(
+            f"evenkeel: warning: the start is not recorded on the scale set: {error.message}"
+        )
+    decision = decide(context_of(fleet, report))
+    if decision.result == _REQUESTED and not request.dry_run:
+        await _send(request, fleet, access, report, decision.member)
+    return decision
+
+
+def _drained(report: PassReport) -> set[str]:
+    """Return the VMs whose drain on request is complete."""
+    found = report.plan.disruptions if report.plan else ()
+    return {
+        one.instance for one in found if one.action is Action.DRAIN and one.stage is Stage.RESTING
+    }
+
+
+def _decide(
+    request: PowerRequest, context: PlanningContext, member: Member, *, is_drained: bool
+) -> Decision:
+    action, mark = request.action, context.marks.get(member.name)
+    is_changing = mark is not None and mark.is_in_progress(member.instance, context.now)
+    if (
+        action is Action.START
+        and member.instance.power_state is PowerState.RUNNING
+        and not is_changing
+    ):
+        return Decision(member, _UNCHANGED, {}, ("It is already running.",))
+    _check(request, context, member)
+    notes = (
+        *instance_checks.overridden(context, member, action),
+        *_afterwards(request, context, member),
+    )
+    if _drains_first(request, context, member) and not is_drained:
+        if advance.is_stopped(context):
+            raise CommandError(
+                f"{member.name} cannot be drained while the spec suspends or removes its fleet",
+                hint=f"to {request.verb} it without a drain, add --force",
+            )
+        wanted = marks.request(marks.read_marks(context.observed), [member], action)
+        first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
+        return Decision(
+            member,
+            _RECORDED,
+            marks_value(context, wanted),
+            (first, instance_checks.WHO_ACTS, *notes),
+        )
+    wanted = power.marks_before_request(context, member, action)
+    if action is Action.START and not instance_checks.has_room(context, wanted):
+        return Decision(member, _REQUESTED, {})
+    return Decision(
+        member,
+        _RECORDED if action is Action.DRAIN else _REQUESTED,
+        marks_value(context, wanted),
+        notes,
+    )
+
+
+def _check(request: PowerRequest, context: PlanningContext, member: Member) -> None:
+    """Raise ``CommandError`` if the VM must not be changed. ``--force`` overrides no lock and no hold."""
+    if protected := disruption_blockers.protection(context, member, request.action, is_asked=True):
+        raise CommandError(f"{member.name} was not changed: {protected.detail}")
+    if request.action is Action.REIMAGE and not request.erase_os_disk:
+        raise CommandError(
+            f"{member.name} was not changed: reimaging erases its OS disk",
+            hint="to erase the disk and its data, add --erase-os-disk",
+        )
+    why = power.refusal(context, member, request.action)
     if why and not request.force:
         raise CommandError(
             f"{member.name} was not changed: {why}", hint="to proceed anyway, add --force"
         )
-    return report
 
 
-def _member(fleet: Fleet, members: tuple[Member, ...], name: str) -> Member:
-    found = next((one for one in members if one.name.lower() == name.lower() and one.owned), None)
-    if found is None:
-        raise CommandError(f"fleet {fleet.title} manages no instance {name}")
-    return found
+def _drains_first(request: PowerRequest, context: PlanningContext, member: Member) -> bool:
+    if request.force or request.action in {Action.START, Action.DRAIN}:
+        return False
+    return (
+        drain.is_needed(context, member)
+        and context.health.get(member.name, Answer.NO) is not Answer.NO
+    )
 
 
-async def _operate(
-    request: PowerRequest,
-    fleet: Fleet,
-    composition: Composition,
-    wrap_provider: ProviderWrapper | None,
+def _afterwards(request: PowerRequest, context: PlanningContext, member: Member) -> Iterator[str]:
+    """Say what lasts after the command."""
+    target, mark = f"{context.fleet.title}/{member.name}", context.marks.get(member.name)
+    if request.action is Action.DRAIN:
+        pool, wanted = context.pools.get(member.name), context.fleet.drain
+        template = member.template or (pool.template if pool else None)
+        if not (template and any(backend_pools_in(template))) and not (wanted and wanted.hooks):
+            yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."
+        yield instance_checks.next_pass(context)
+    if request.action is Action.DRAIN or (mark and _is_drained_by_person(mark)):
+        yield f"It stays drained until `evenkeel drain {target} --cancel`."
+
+
+def _is_drained_by_person(mark: Mark) -> bool:
+    return mark.stays_drained or (mark.reason is Reason.ASKED and mark.action is Action.DRAIN)
+
+
+def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -> Decision:
+    """End a drain, or withdraw a request that was not sent. Marks of other commands and of the controller stay."""
+    mark = context.marks.get(member.name)
+    if mark and mark.stays_drained and request.action is Action.DRAIN:
+        note = f"It gets traffic again when it runs after the other request ({mark.action})."
+        return Decision(
+            member,
+            _WITHDRAWN,
+            with_mark(context, member, replace(mark, stays_drained=False)),
+            (note,),
+        )
+    if mark is None or (mark.reason, mark.action) != (Reason.ASKED, request.action):
+        return Decision(member, _UNCHANGED, {}, (f"There is no request to {request.verb} it.",))
+    if mark.acted_at is not None:
+        raise CommandError(
+            f"the request to {request.verb} {member.name} was already sent to Azure",
+            hint=f"to undo it, run `evenkeel start {context.fleet.title}/{member.name}`"
+            * mark.is_by_person,
+        )
+    is_restored = mark.has_no_traffic and not mark.stays_drained
+    notes = ("Its drain is undone.", instance_checks.next_pass(context)) if is_restored else ()
+    return Decision(member, _WITHDRAWN, with_mark(context, member, mark.ended()), notes)
+
+
+async def _send(
+    request: PowerRequest, fleet: Fleet, access: FleetAccess, report: PassReport, member: Member
 ) -> None:
-    report, provider = await _check(request, fleet, composition), composition.provider
-    name = request.instance[1]
-    if wrap_provider is not None and report.plan is not None:
-        # The audit trail takes the reason from the plan.
-        why = request.recording.sentence(f"{request.verb} was requested")
-        step = Install(name, "", Reason.ASKED, why)
-        recorded_plan = replace(report.plan, steps=(step,), approval=None)
-        provider = wrap_provider(fleet, replace(report, plan=recorded_plan), provider)
+    operation = POWER_OPERATIONS[request.action]
+    why = request.recording.sentence(f"{request.verb} was requested")
+    step = Operate(member.name, request.action, request.verb, Reason.ASKED, why, operation)
     try:
-        await provider.operate(fleet.ref, name, request.operation)
+        await access.provider_for(fleet, report, step).operate(fleet.ref, member.name, operation)
+    except OutcomeUnknown as error:
+        raise CommandError(
+            f"{member.name}: it is unknown whether Azure has accepted the request: {error}",
+            hint=f"check the VM with `evenkeel get instances {fleet.title}` before you repeat the command",
+        ) from error
     except ProviderError as error:
-        raise CommandError(f"{name}: {error}", code=failure_code(error)) from error
+        await _take_back(request, access, context_of(fleet, report), member)
+        raise refused(
+            member.name, error, f"Microsoft.Compute/virtualMachines/{operation}/action"
+        ) from error
+
+
+async def _take_back(
+    request: PowerRequest, access: FleetAccess, before: PlanningContext, member: Member
+) -> None:
+    """Give a VM the mark that it had before a request that Azure refused, unless another process has changed it since."""
+    key = marks.key_of(member)
+    written = next(
+        one for one in power.marks_before_request(before, member, request.action) if one.key == key
+    )
+
+    def values(context: PlanningContext) -> dict[str, str]:
+        is_own = context.marks.get(member.name) == written
+        return with_mark(context, member, before.marks.get(member.name)) if is_own else {}
+
+    why = f"takes back the request to {request.verb} {member.name}, which has failed"
+    try:
+        await access.change_tags(before.fleet, TagChange(values, why, is_urgent=True))
+    except CommandError as error:
+        request.printer.message(
+            f"evenkeel: warning: {member.name} counts as out of service for a few minutes, because its mark could not be "
+            f"removed: {error.message}"
+        )

@@ -5,50 +5,41 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from controller.cli.change.audit_recording import Recording
+from controller.cli.change import instance_checks
 from controller.cli.change.reconcile_output import Result, print_result
-from controller.cli.change.scale_set_tags import TagChange, change_tags
-from controller.cli.inspect.load_specs import load_specs, select_one
+from controller.cli.change.scale_set_tags import CommandOptions, TagChange, open_access
+from controller.cli.inspect.fleet_context import context_of, dry_pass
+from controller.cli.inspect.load_specs import select_one
 from controller.cli.inspect.observe_fleets import print_errors
-from controller.cli.inspect.open_provider import open_provider
 from controller.cli.inspect.pass_results import exit_code
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.later_steps import with_later_steps
-from controller.core.model.tags import LEAVING, VALUE_LIMIT
+from controller.core.model.reasons import REPLACEMENTS
+from controller.core.model.tags import LEAVING
 from controller.core.plan import plan
 from controller.core.protection.data_disks import data_disks_deleted_with
-from controller.core.records import marks
-from controller.engine.reconcile.reconciler import run_pass
+from controller.core.records import marks, values
+from controller.core.safety import disruption_blockers
 from controller.formats.views.phrases import counted
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.options.recording import RecordingOptions
-    from controller.cli.terminal.printer import Printer
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member, Observed
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.setup.compose import Composition
-    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
-
-_ATTEMPTS = 5
-"""How often the tag is written if another process changes the scale set at the same time."""
+    from providers.base import Document
 
 
-@dataclass(frozen=True, slots=True)
-class ReplacementRequest:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplacementRequest(CommandOptions):
     """The options of ``replace``. ``instances`` are pairs of a fleet and a VM."""
 
     instances: tuple[tuple[str, str], ...]
-    paths: tuple[str, ...]
-    source: ProviderOptions
-    printer: Printer
-    recording: RecordingOptions
-    allowed_groups: tuple[AllowedGroup, ...] = ()
     cancel: bool = False
-    dry_run: bool = False
     delete_data_disks: bool = False
 
     @property
@@ -61,9 +52,7 @@ class ReplacementRequest:
 
 def request_replacement(request: ReplacementRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    printer = request.printer
-    printer.message(f"evenkeel: {request.source.sentence}")
-    specs = load_specs(request.paths, printer, request.allowed_groups)
+    printer, specs = request.printer, request.load_specs()
     chosen: dict[str, Fleet] = {}
     names: dict[str, list[str]] = {}
     for name, instance in request.instances:
@@ -72,23 +61,21 @@ def request_replacement(request: ReplacementRequest) -> int:
         names.setdefault(fleet.ref.id, []).append(instance)
     fleets = tuple(chosen.values())
     if request.dry_run:
-        with open_provider(request.source, read_only=True) as composition:
-            reports = composition.run(_planned(request, composition, fleets, names))
+        with open_access(request, "replace") as access:
+            reports = access.composition.run(_planned(request, access.composition, fleets, names))
         print_errors(reports, printer)
         print_result(Result(fleets, reports, dry_run=True), printer, command="")
         return exit_code(reports, broken=False, detailed=False)
+    notes: dict[str, list[str]] = {}
 
-    def values(fleet: Fleet, observed: Observed) -> dict[str, str]:
-        return {LEAVING: _new_value(request, fleet, observed, names[fleet.ref.id])}
+    def new_tags(context: PlanningContext) -> dict[str, str]:
+        members = _members(request, context, names[context.fleet.ref.id])
+        notes[context.fleet.ref.id] = list(_notes(request, context, members))
+        return _new_tags(request, context, members)
 
-    recording = Recording(
-        request.recording.audit,
-        request.recording.state_directory,
-        request.paths,
-        command="evenkeel replace",
-    )
-    change_tags(fleets, TagChange(values, request.why), recording, request.source, printer)
-    _print(request, is_rolling=any(fleet.update.rolling for fleet in fleets))
+    with open_access(request, "replace") as access:
+        access.composition.run(access.change_all(fleets, TagChange(new_tags, request.why)))
+    _print(request, list(dict.fromkeys(line for fleet in fleets for line in notes[fleet.ref.id])))
     return Exit.DONE
 
 
@@ -101,16 +88,11 @@ async def _planned(
     """Return the plans that the request leads to."""
     reports: list[PassReport] = []
     for fleet in fleets:
-        report = await run_pass(
-            fleet,
-            composition.provider,
-            composition.clock,
-            dry_run=True,
-            services=composition.services,
-        )
+        report = await dry_pass(fleet, composition)
         if report.observed is not None:
-            value = _new_value(request, fleet, report.observed, names[fleet.ref.id])
-            observed = _with_tag(report.observed, value)
+            context = context_of(fleet, report)
+            tags = _new_tags(request, context, _members(request, context, names[fleet.ref.id]))
+            observed = _with_tag(report.observed, tags[LEAVING])
             made = plan(fleet, observed, report.memory, observed.observed_at)
             made = with_later_steps(fleet, observed, report.memory, made)
             report = replace(report, observed=observed, plan=made)
@@ -118,38 +100,49 @@ async def _planned(
     return tuple(reports)
 
 
-def _new_value(
-    request: ReplacementRequest, fleet: Fleet, observed: Observed, names: Sequence[str]
-) -> str:
-    """Return the new value of the tag. Raises ``CommandError`` for VMs that the fleet does not manage."""
-    if observed.scale_set is None:
-        raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
-    members = [_member(fleet, observed, name) for name in names]
-    present = marks.read_marks(observed)
+def _members(
+    request: ReplacementRequest, context: PlanningContext, names: Sequence[str]
+) -> list[Member]:
+    if context.observed.scale_set is None:
+        raise CommandError(f"the scale set of fleet {context.fleet.title} does not exist")
+    # It is too late to keep a VM that is being deleted, and harmless to request its replacement.
+    return [instance_checks.find_member(context, name, must_stay=request.cancel) for name in names]
+
+
+def _new_tags(
+    request: ReplacementRequest, context: PlanningContext, members: Sequence[Member]
+) -> dict[str, str]:
+    present = marks.read_marks(context.observed)
     if request.cancel:
-        return marks.format_marks(marks.withdraw(present, members))
+        # A VM that a person has stopped or drained stays so.
+        replaced = {
+            name
+            for name, mark in context.marks.items()
+            if mark.action is Action.REPLACE and mark.reason in REPLACEMENTS
+        }
+        return {
+            LEAVING: marks.format_marks(
+                marks.withdraw(present, (one for one in members if one.name in replaced))
+            )
+        }
     if not request.delete_data_disks:
         for member in members:
             _check_data_disks(member)
-    found = marks.request(present, members)
-    if len(marks.format_marks(found)) > VALUE_LIMIT:
-        raise CommandError(
-            f"too many instances of {fleet.title} are to be replaced: the tag {LEAVING} is full",
-            hint="wait until some are replaced, then request the others",
-        )
-    return marks.format_marks(found)
+    return instance_checks.marks_value(context, marks.request(present, members))
 
 
-def _member(fleet: Fleet, observed: Observed, name: str) -> Member:
-    found = next((one for one in observed.members if one.name.lower() == name.lower()), None)
-    if found is None:
-        raise CommandError(f"fleet {fleet.title} has no instance {name}")
-    if not found.owned:
-        raise CommandError(
-            f"{name} is in the scale set of fleet {fleet.title}, but is not managed by it",
-            hint=f"to manage it, add it to spec.adopt of {fleet.title}",
-        )
-    return found
+def _notes(
+    request: ReplacementRequest, context: PlanningContext, members: Sequence[Member]
+) -> Iterator[str]:
+    if request.cancel:
+        if context.fleet.update.rolling:
+            yield "A rollout still replaces those that are outdated."
+        return
+    yield instance_checks.next_pass(context)
+    for member in members:
+        yield from instance_checks.overridden(context, member, Action.REPLACE)
+        if protected := disruption_blockers.protection(context, member, Action.REPLACE):
+            yield f"{member.name} is kept for now: {protected.detail}."
 
 
 def _check_data_disks(member: Member) -> None:
@@ -171,22 +164,12 @@ def _check_data_disks(member: Member) -> None:
 def _with_tag(observed: Observed, value: str) -> Observed:
     if observed.scale_set is None:
         return observed
-    tags = {**observed.scale_set.tags, LEAVING: value}
+    tags = values.with_value(observed.scale_set.tags, LEAVING, value)
     return replace(observed, scale_set=replace(observed.scale_set, tags=tags))
 
 
-def _print(request: ReplacementRequest, *, is_rolling: bool) -> None:
+def _print(request: ReplacementRequest, notes: Sequence[str]) -> None:
     names = [f"{fleet}/{name}" for fleet, name in request.instances]
-    if request.printer.output != "text":
-        request.printer.document({"requested": not request.cancel, "instances": list(names)})
-        return
-    if request.cancel:
-        request.printer.data(f"Kept: {', '.join(names)}\n")
-        if is_rolling:
-            request.printer.data("A rollout still replaces those that are outdated.\n")
-        return
-    what = counted(len(names), "instance")
-    request.printer.data(
-        f"Requested to replace {what}: {', '.join(names)}\n"
-        "The daemon starts within a minute. Without a daemon, run evenkeel reconcile with --until-converged.\n"
-    )
+    what = "Kept" if request.cancel else f"Requested to replace {counted(len(names), 'instance')}"
+    document: Document = {"requested": not request.cancel, "instances": names}
+    instance_checks.print_outcome(request.printer, f"{what}: {', '.join(names)}", notes, document)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from controller.cli.change.scale_set_tags import failure_code
+from controller.cli.inspect.fleet_context import failure_code
 from controller.cli.terminal.exit_codes import CommandError
 from controller.engine.reconcile.reconciler import apply_plan, reconcile_once
 from controller.engine.setup.replay import replay

@@ -1,35 +1,43 @@
-"""Writes single tags of scale sets for commands. A running daemon reads them in its next pass."""
+"""How commands observe a fleet, write single tags of its scale set, and send single requests. A daemon sees them in its next pass."""
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.change.audit_recording import Recording, recorded
-from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
-from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.cli.inspect.fleet_context import context_of, dry_pass, failure_code, observed_of
+from controller.cli.inspect.load_specs import load_specs
+from controller.cli.inspect.open_provider import open_provider
+from controller.cli.terminal.exit_codes import CommandError
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import MarkSet
 from controller.core.records.values import with_value
 from controller.core.report.phrases import some
 from controller.engine.reconcile.deletion import batch_may_run
+from controller.engine.reconcile.observe import observe_each_member
 from controller.engine.reconcile.outcome import ExecutionContext
-from controller.engine.reconcile.pass_report import failure_verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.formats.views.error_explanations import explain_failure
 from controller.spec.values import DeletionMode
 from providers.base import ScaleSetRequest
-from providers.errors import PRECONDITION_FAILED, Conflict, ProviderError
+from providers.errors import PRECONDITION_FAILED, Conflict, Forbidden, ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
+    from controller.cli.inspect.load_specs import Loaded
     from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.options.recording import RecordingOptions
     from controller.cli.terminal.printer import Printer
-    from controller.core.model.observed import Observed
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.steps import Step
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.reconcile.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
+    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
+    from providers.base import Provider
 
 _ATTEMPTS = 5
 """How often a tag is written if another process changes the scale set at the same time."""
@@ -39,124 +47,184 @@ _POLLS = 40
 """How often a command checks whether a batch deletion has ended: for ten minutes."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CommandOptions:
+    """The options of all commands that request a single change."""
+
+    paths: tuple[str, ...]
+    source: ProviderOptions
+    printer: Printer
+    recording: RecordingOptions
+    allowed_groups: tuple[AllowedGroup, ...] = ()
+    dry_run: bool = False
+
+    def load_specs(self) -> Loaded:
+        """Say which provider is used, and read the specs."""
+        self.printer.message(f"evenkeel: {self.source.sentence}")
+        return load_specs(self.paths, self.printer, self.allowed_groups)
+
+
 @dataclass(frozen=True, slots=True)
 class TagChange:
     """A change of the tags of scale sets.
 
-    ``values`` returns the new values for a fleet; an empty one removes the tag. It raises ``CommandError`` if the change is not
-    possible. ``why`` is the sentence in the audit trail.
+    ``values`` returns the new values for a fleet; an empty one removes the tag. It is called again for each attempt, and raises
+    ``CommandError`` if the change is not possible. ``why`` is the sentence in the audit trail. ``by_name``: it depends on the
+    present state of each VM, which the list may not show yet. ``is_urgent``: it fails rather than wait for a deletion.
     """
 
-    values: Callable[[Fleet, Observed], Mapping[str, str]]
+    values: Callable[[PlanningContext], Mapping[str, str]]
     why: str
+    by_name: bool = False
+    is_urgent: bool = False
 
 
-def change_tags(
-    fleets: Sequence[Fleet],
-    change: TagChange,
-    recording: Recording,
-    source: ProviderOptions,
-    printer: Printer,
-) -> None:
-    """Change the tags of the scale set of each fleet. If the change is not possible for one, none is written."""
-    with (
-        open_provider(source) as composition,
-        recorded(recording, composition, printer) as wrap_provider,
-    ):
-        composition.run(_change(fleets, change, composition, wrap_provider, printer))
+class NotWrittenError(CommandError):
+    """The change was possible, but the scale set could not be written."""
 
 
-def failure_code(error: ProviderError | None) -> Exit:
-    """Return the exit code of a command whose request has failed."""
-    return FAILURE_CODES.get(failure_verdict(error), Exit.ERROR) if error else Exit.ERROR
-
-
-def observed_of(report: PassReport) -> Observed:
-    """Return the observation of a pass. Raises ``CommandError`` if it failed."""
-    if report.observed is None:
-        reason = next(iter(report.error_messages), "it could not be observed")
-        raise CommandError(
-            f"{report.fleet}: {reason}; nothing was changed", code=failure_code(report.error)
+@contextmanager
+def open_access(options: CommandOptions, command: str) -> Iterator[FleetAccess]:
+    """Open the provider and the audit trail for a command such as ``stop``; for a dry run, only the provider."""
+    with open_provider(options.source, read_only=options.dry_run) as composition:
+        if options.dry_run:
+            yield FleetAccess(options, composition, None)
+            return
+        where = options.recording
+        recording = Recording(
+            where.audit, where.state_directory, options.paths, command=f"evenkeel {command}"
         )
-    return report.observed
+        with recorded(recording, composition, options.printer) as wrap_provider:
+            yield FleetAccess(options, composition, wrap_provider)
 
 
-async def _change(
-    fleets: Sequence[Fleet],
-    change: TagChange,
-    composition: Composition,
-    wrap_provider: ProviderWrapper | None,
-    printer: Printer,
-) -> None:
-    reports = [await _dry_pass(fleet, composition) for fleet in fleets]
-    for fleet, report in zip(fleets, reports, strict=True):
-        change.values(fleet, observed_of(report))
-    for fleet, first in zip(fleets, reports, strict=True):
-        # The other fleets were observed before the change of the first, which may have taken minutes.
-        report = first if fleet is fleets[0] else await _dry_pass(fleet, composition)
-        for attempt in range(1, _ATTEMPTS + 1):
-            report = await _after_deletions(fleet, report, composition, printer)
-            try:
-                await _write(fleet, report, change, composition, wrap_provider)
-                break
-            except ProviderError as error:
-                is_changed = isinstance(error, Conflict) and error.code == PRECONDITION_FAILED
-                if not is_changed or attempt == _ATTEMPTS:
-                    raise CommandError(
-                        f"{fleet.title}: {error}", code=failure_code(error)
-                    ) from error
-            report = await _dry_pass(fleet, composition)
-
-
-async def _dry_pass(fleet: Fleet, composition: Composition) -> PassReport:
-    return await run_pass(
-        fleet, composition.provider, composition.clock, dry_run=True, services=composition.services
+def refused(subject: str, error: ProviderError, permission: str) -> CommandError:
+    """Return the error for a request that has failed. ``permission`` is what it needs in Azure's role."""
+    lines = explain_failure(error.code, error.message)
+    if not isinstance(error, Forbidden):
+        return CommandError(
+            "\n".join((f"{subject}: {lines[0]}", *lines[1:])), code=failure_code(error)
+        )
+    hint = (
+        f"this needs the permission {permission} on the resource group. If the identity has an older role, deploy the "
+        "templates in deploy/azure again"
     )
+    return CommandError(f"{subject}: {lines[0]}", hint=hint, code=failure_code(error))
 
 
-async def _after_deletions(
-    fleet: Fleet, report: PassReport, composition: Composition, printer: Printer
-) -> PassReport:
-    """Wait while VMs are being deleted by a batch, which an update of the scale set could stop. Return the last observation."""
-    provider, clock = composition.provider, composition.clock
-    for number in range(_POLLS):
+@dataclass(frozen=True, slots=True)
+class FleetAccess:
+    """The open provider of a command. All methods raise ``CommandError``."""
+
+    options: CommandOptions
+    composition: Composition
+    wrap_provider: ProviderWrapper | None
+
+    async def observe(self, fleet: Fleet, *, by_name: bool = False) -> PassReport:
+        """Observe and plan a fleet whose scale set exists. ``by_name``: read each VM as well."""
+        report = await dry_pass(fleet, self.composition)
         observed = observed_of(report)
+        if observed.scale_set is None:
+            raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
+        if not by_name:
+            return report
+        provider, clock = self.composition.provider, self.composition.clock
+        try:
+            return replace(
+                report, observed=await observe_each_member(fleet, provider, clock, observed)
+            )
+        except ProviderError as error:
+            raise CommandError(
+                f"{fleet.title}: {error}; nothing was changed", code=failure_code(error)
+            ) from error
+
+    def provider_for(self, fleet: Fleet, report: PassReport, step: Step) -> Provider:
+        """Return the provider for one request. The audit trail takes its reason from the step."""
+        provider = self.composition.provider
+        if self.wrap_provider is None or report.plan is None:
+            return provider
+        plan = replace(report.plan, steps=(step,), approval=None)
+        return self.wrap_provider(fleet, replace(report, plan=plan), provider)
+
+    async def change_all(self, fleets: Sequence[Fleet], change: TagChange) -> None:
+        """Change the tags of several scale sets. If the change is not possible for one, none is written."""
+        for fleet in fleets[1:]:
+            change.values(context_of(fleet, await self.observe(fleet)))
+        for fleet in fleets:
+            await self.change_tags(fleet, change)
+
+    async def change_tags(
+        self, fleet: Fleet, change: TagChange, report: PassReport | None = None
+    ) -> PassReport:
+        """Change the tags of a scale set unless another process has just done so; then observe and decide again.
+
+        ``report`` is an observation that was just made. Returns the one on which the change is based. A dry run only checks.
+        """
+        attempts, polls = 0, 0
+        while True:
+            report = report or await self.observe(fleet, by_name=change.by_name)
+            wanted = _wanted(report, change.values(context_of(fleet, report)))
+            if wanted is None or self.options.dry_run:
+                return report
+            if self._is_deleting(fleet, report):
+                await self._wait_for_deletion(fleet, report, _POLLS if change.is_urgent else polls)
+                polls += 1
+            else:
+                attempts += 1
+                if await self._write(
+                    fleet, report, wanted, change.why, is_last=attempts == _ATTEMPTS
+                ):
+                    return report
+            report = None
+
+    def _is_deleting(self, fleet: Fleet, report: PassReport) -> bool:
+        """Whether VMs are being deleted by a batch, which an update of the scale set could stop."""
         if report.plan is None or fleet.deletion is not DeletionMode.BATCH:
-            return report
-        if not batch_may_run(ExecutionContext(fleet, observed, report.plan, provider, clock)):
-            return report
-        if number == 0:
+            return False
+        provider, clock = self.composition.provider, self.composition.clock
+        return batch_may_run(
+            ExecutionContext(fleet, observed_of(report), report.plan, provider, clock)
+        )
+
+    async def _wait_for_deletion(self, fleet: Fleet, report: PassReport, polls: int) -> None:
+        if polls >= _POLLS:
+            raise NotWrittenError(
+                f"{fleet.title}: a deletion is still running, and changing the scale set could interrupt it",
+                hint="try again later",
+            )
+        if polls == 0 and report.plan is not None:
             names = some(report.plan.deleting)
-            printer.message(f"evenkeel: {fleet.title}: waiting for the deletion of {names}")
-        await clock.sleep(_POLL_SECONDS)
-        report = await _dry_pass(fleet, composition)
-    raise CommandError(
-        f"{fleet.title}: a deletion is still running after ten minutes, and changing the scale set could interrupt it",
-        hint="try again later",
-    )
+            self.options.printer.message(
+                f"evenkeel: {fleet.title}: waiting for the deletion of {names}"
+            )
+        await self.composition.clock.sleep(_POLL_SECONDS)
+
+    async def _write(
+        self, fleet: Fleet, report: PassReport, wanted: ScaleSetRequest, why: str, *, is_last: bool
+    ) -> bool:
+        """Return False if the scale set was changed since the observation."""
+        scale_set = observed_of(report).scale_set
+        provider = self.provider_for(fleet, report, MarkSet(Reason.ASKED, why, marked=False))
+        try:
+            await provider.put_group(fleet.ref, wanted, etag=scale_set.etag if scale_set else None)
+        except ProviderError as error:
+            if isinstance(error, Conflict) and error.code == PRECONDITION_FAILED and not is_last:
+                return False
+            found = refused(fleet.title, error, "Microsoft.Compute/virtualMachineScaleSets/write")
+            raise NotWrittenError(found.message, hint=found.hint, code=found.code) from error
+        return True
 
 
-async def _write(
-    fleet: Fleet,
-    report: PassReport,
-    change: TagChange,
-    composition: Composition,
-    wrap_provider: ProviderWrapper | None,
-) -> None:
-    observed = observed_of(report)
-    scale_set, new = observed.scale_set, change.values(fleet, observed)
-    if scale_set is None or report.plan is None:
-        raise CommandError(f"the scale set of fleet {fleet.title} does not exist")
+def _wanted(report: PassReport, values: Mapping[str, str]) -> ScaleSetRequest | None:
+    """Return the request that writes new values of tags; None if the scale set has them."""
+    scale_set = observed_of(report).scale_set
+    if scale_set is None:
+        return None
     tags = dict(scale_set.tags)
-    for name, text in new.items():
+    for name, text in values.items():
         tags = with_value(tags, name, text)
-    if tags == dict(scale_set.tags):
-        return
-    provider = composition.provider
-    if wrap_provider is not None:
-        # The audit trail takes the reason for a change of the scale set from the plan.
-        step = MarkSet(Reason.ASKED, change.why, marked=False)
-        recorded_plan = replace(report.plan, steps=(step,), approval=None)
-        provider = wrap_provider(fleet, replace(report, plan=recorded_plan), provider)
-    wanted = ScaleSetRequest(scale_set.zones, scale_set.fault_domain_count, tags)
-    await provider.put_group(fleet.ref, wanted, etag=scale_set.etag)
+    return (
+        None
+        if tags == dict(scale_set.tags)
+        else ScaleSetRequest(scale_set.zones, scale_set.fault_domain_count, tags)
+    )

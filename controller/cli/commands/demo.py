@@ -13,9 +13,10 @@ from controller.cli.terminal.exit_codes import Exit
 if TYPE_CHECKING:
     from controller.cli.terminal.printer import Printer
 
-_HELP = """Run a demonstration: three fleets are planned and created, and one of them is
-scaled in although one of its VMs is locked. The region is simulated in memory,
-so no Azure account, network or file is needed. The output is always the same.
+_HELP = """Run a demonstration: three fleets are planned and created. One of them is
+scaled in although one of its VMs is locked, and then gets a new template in a
+rollout. The region is simulated in memory, so no Azure account, network or file
+is needed. The output is always the same.
 
 \b
 Example:

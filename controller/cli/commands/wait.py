@@ -25,7 +25,9 @@ DEFAULT_SECONDS = 600.0
 _HELP = """Wait until fleets meet a condition; without FLEET, all fleets.
 
 This command changes nothing: a daemon or reconcile has to do the work. If a
-fleet is stalled and needs manual action, the command fails at once.
+fleet is stalled and needs manual action, or its rollout is rolled back, the
+command fails at once. A rollout is ready after its last bake time, so set a
+--timeout that is long enough.
 
 \b
 Values of --for:

@@ -29,7 +29,7 @@ def removed_specs(commit: str, paths: Sequence[str], specs: Loaded) -> tuple[Unp
 
     A fleet is its scale set: a renamed fleet with the same scale set keeps its spec.
     """
-    before = {key_of(fleet): (fleet, path) for path in paths for fleet in _fleets_in(commit, path)}
+    before = {key_of(fleet): (fleet, path) for path in paths for fleet in fleets_in(commit, path)}
     labels = unique_labels({key: fleet.name for key, (fleet, _) in before.items()})
     keys = {*map(key_of, specs.fleets), *(one.scale_set_id for one in specs.broken)}
     # Only a spec that is not for one of the earlier scale sets can be the edited spec of another fleet with its name.
@@ -53,7 +53,8 @@ def _moved_words(fleet: Fleet) -> str:
     )
 
 
-def _fleets_in(commit: str, path: str) -> Iterator[Fleet]:
+def fleets_in(commit: str, path: str) -> Iterator[Fleet]:
+    """Yield the fleets whose specs are at a path in the commit of ``--base``. Raises ``CommandError``."""
     try:
         found = git(
             str(nearest_directory(Path(path))),

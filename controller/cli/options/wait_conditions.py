@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.report.conditions import TYPES
+from controller.core.report.spec_match import ROLLED_BACK
 from controller.core.report.status import OBSERVE_ONLY
 from controller.formats.jsonpath import JsonPathError, parse_path, value_text
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from providers.base import Json
 
 _JSONPATH = re.compile(r"jsonpath=\{([^{}]*)\}(?:=(.*))?", re.DOTALL)
-_STALLED, _FROZEN = "Stalled", "Frozen"
+_READY, _STALLED, _FROZEN = "Ready", "Stalled", "Frozen"
 _ENDED_BY_USERS = frozenset({_STALLED, _FROZEN, "SpecValid", "Locked"})
 """Conditions that change only when a user does something."""
 _STATUSES = {"true": "True", "false": "False", "unknown": "Unknown"}
@@ -127,6 +128,10 @@ def stalled_reason(goal: Goal, fleet: Mapping[str, Json]) -> str:
     """
     if isinstance(goal, Condition) and goal.type in _ENDED_BY_USERS:
         return ""
+    ready = _condition(fleet, _READY) or {}
+    # A rollback is not stalled while it runs, but it leads away from the spec.
+    if goal == Condition(_READY, "True") and ready.get("reason") == ROLLED_BACK:
+        return f"{ROLLED_BACK}: {ready.get('message')}"
     stalled = _condition(fleet, _STALLED) or {}
     # A suspended fleet is not stalled, but Evenkeel does not make it ready either.
     if stalled.get("status") != "True" and stalled.get("reason") != OBSERVE_ONLY:

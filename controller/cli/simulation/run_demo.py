@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -11,9 +12,12 @@ from typing import TYPE_CHECKING
 import controller
 from controller.cli.inspect.load_specs import read_specs
 from controller.cli.inspect.observe_fleets import fleet_views_of
+from controller.cli.inspect.rollout_status import status_of
+from controller.cli.inspect.rollout_text import status_lines
 from controller.cli.output.plan_text import fleet_head, plan_text, summary_lines
 from controller.cli.output.progress import LineProgress
 from controller.cli.output.zone_picture import current_rows, draw, legend, planned_rows
+from controller.cli.simulation.rollout_record import RolloutRecord
 from controller.cli.terminal.exit_codes import CommandError
 from controller.cli.terminal.screen import Paint
 from controller.engine.reconcile.converge import EndReason, converge
@@ -21,6 +25,9 @@ from controller.engine.reconcile.reconciler import reconcile_once
 from controller.engine.setup.services import simulation_services
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView, spread_sentence
+from controller.sources.files.first_boot_files import read_referenced_file
+from controller.spec.compile import compile_specs
+from controller.spec.yaml.source import SourceFile
 from providers.base import LockLevel
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
@@ -38,6 +45,7 @@ SEED = 7
 START = datetime(2026, 1, 5, 9, 0, tzinfo=UTC)
 TIMEOUT_SECONDS = 3600.0
 SCALED_IN_BY = 3
+DISK_SIZES = (64, 128)
 
 
 class Demo:
@@ -51,6 +59,7 @@ class Demo:
         self._provider = SimulatedProvider(self._region)
         self._services = simulation_services(self._region.clock)
         self._fleets = list(demo_fleets())
+        self._locked = ""
 
     async def run(self) -> bool:
         """Run the demo, and return whether all fleets converged."""
@@ -64,7 +73,7 @@ class Demo:
         await self._scale_in_around_lock()
         scaled_in = await self._converge(self._fleets[:1], f"specs/{SPECS[0]}")
         self._show_result(await self._observe())
-        return created and scaled_in
+        return await self._roll_out() and created and scaled_in
 
     def _plan_all(self, reports: Sequence[PassReport]) -> None:
         names = ", ".join(fleet.name for fleet in self._fleets)
@@ -109,7 +118,8 @@ class Demo:
         if first is None or not first.victims:
             raise CommandError("the first fleet of the demo has no VM to delete")
         locked = first.victims[0]
-        self._region.add_lock(LockLevel.CAN_NOT_DELETE, fleet.ref.instance_id(locked))
+        self._locked = fleet.ref.instance_id(locked)
+        self._region.add_lock(LockLevel.CAN_NOT_DELETE, self._locked)
         self._say(
             f"Now the spec of {fleet.name} asks for {smaller.replicas} VMs instead of {fleet.replicas}. "
             f"{locked} would be deleted first, but it has an Azure lock. Evenkeel never removes locks: "
@@ -134,6 +144,31 @@ class Demo:
         self._say("Another plan has no changes:")
         self._command("evenkeel reconcile specs/ --dry-run")
         self._lines([*summary_lines(self._views(reports), self._screen)])
+
+    async def _roll_out(self) -> bool:
+        """Add ``update`` to the first spec, edit its template, and show the rollout."""
+        fleet, clock = self._fleets[0], self._region.clock
+        self._region.remove_lock(self._locked)
+        before, after = (scaled_in(edited(fleet, size), SCALED_IN_BY) for size in DISK_SIZES)
+        self._lines([""])
+        self._say(
+            f"Finally the lock is removed, and the spec of {fleet.name} gets `update: {{}}` and a larger OS disk. A rollout replaces "
+            "one VM, watches it for five minutes, then replaces the others. Each new VM serves before an old one is deleted."
+        )
+        await reconcile_once([before], self._provider, clock, services=self._services)
+        record = RolloutRecord(after, clock.now)
+        ended = await converge(
+            [after],
+            self._provider,
+            clock,
+            timeout_seconds=TIMEOUT_SECONDS,
+            on_pass=record.add,
+            services=self._services,
+        )
+        self._lines([*record.timeline_lines(self._screen), *record.summary_lines(self._screen), ""])
+        self._command(f"evenkeel rollout status {fleet.name}")
+        self._lines([*status_lines(status_of(after, ended.reports[0]), self._screen)])
+        return ended.end is EndReason.CONVERGED
 
     async def _observe(self) -> tuple[PassReport, ...]:
         return await reconcile_once(
@@ -168,6 +203,19 @@ def demo_fleets() -> tuple[Fleet, ...]:
             by_place = {fleet.source.rpartition(":")[0]: fleet for fleet in loaded.fleets}
             return tuple(by_place[str(file)] for file in files if str(file) in by_place)
     raise CommandError("the demo's specs are not installed", hint="run `make demo` in a checkout")
+
+
+def edited(fleet: Fleet, disk_size: int) -> Fleet:
+    """Return the first example with ``update`` in its spec, and with an OS disk of this size in GiB."""
+    path = fleet.source.rpartition(":")[0]
+    text = re.sub(r"sizeGiB: \d+", f"sizeGiB: {disk_size}", Path(path).read_text(encoding="utf-8"))
+    text += "" if fleet.update.is_given else "  update: {}\n"
+    found = compile_specs([SourceFile(path, text.encode())], read_referenced_file).fleets
+    if not found:
+        raise CommandError(
+            f"the demo cannot add a rollout to {path}", hint="undo your edits of this file"
+        )
+    return found[0]
 
 
 def scaled_in(fleet: Fleet, by: int) -> Fleet:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 START = datetime(2026, 1, 5, 9, 0, tzinfo=UTC)
 """The fixed start of each simulation, so that the same seed gives the same result."""
 
-_SECONDS_PER_HOUR = 3600
+SECONDS_PER_HOUR = 3600
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,20 +67,24 @@ class SimulationResult:
     calls: Counter[tuple[str, str]]
 
 
-def simulate(request: SimulateRequest) -> int:
-    """Run the simulation, print the result, and return the exit code."""
-    printer = request.printer
+def settings_of(request: SimulateRequest) -> Settings:
+    """Say which region is simulated, and return its settings."""
     scenario = f", scenario {shorten(str(request.scenario))}" if request.scenario else ""
-    printer.message(f"evenkeel: simulated region in memory{scenario}, seed {request.seed}")
-    specs = load_specs(request.paths, printer)
-    fleets = select_fleets(specs, ())
-    settings = Settings(
+    request.printer.message(f"evenkeel: simulated region in memory{scenario}, seed {request.seed}")
+    return Settings(
         provider=SIMULATED,
         scenario=request.scenario,
         environment=os.environ,
         seed=request.seed,
         start=START,
     )
+
+
+def simulate(request: SimulateRequest) -> int:
+    """Run the simulation, print the result, and return the exit code."""
+    printer, settings = request.printer, settings_of(request)
+    specs = load_specs(request.paths, printer)
+    fleets = select_fleets(specs, ())
     calls = CallCounter()
     with composed(settings) as composition:
         histories = composition.run(
@@ -89,7 +93,7 @@ def simulate(request: SimulateRequest) -> int:
                 MeteringMiddleware(composition.provider, composition.clock, calls),
                 composition.clock,
                 random.Random(request.seed),  # noqa: S311 -- jitter, not secrets
-                seconds=request.hours * _SECONDS_PER_HOUR,
+                seconds=request.hours * SECONDS_PER_HOUR,
                 resync_seconds=request.resync_seconds,
                 services=simulation_services(composition.clock),
             )

@@ -23,9 +23,9 @@ def test_output_of_the_demo(shell: Shell) -> None:
 
 
 def test_demo_is_short(shell: Shell) -> None:
-    """The output has at most 135 lines of 80 columns."""
+    """The output has at most 165 lines of 80 columns."""
     out = shell.run("demo").out
-    assert len(out.splitlines()) <= 135
+    assert len(out.splitlines()) <= 165
     assert longest_line(out) <= 80
 
 
@@ -43,6 +43,14 @@ def test_demo_keeps_the_locked_vm(shell: Shell) -> None:
     assert f"  -   {locked} " not in after
     assert f"{locked} is locked (CanNotDelete)" in after
     assert "    zone 3  L  1\n" in after
+
+
+def test_demo_ends_with_a_rollout(shell: Shell) -> None:
+    """The last part replaces all VMs of a fleet, and all of them serve meanwhile."""
+    end = shell.run("demo").out.partition("Finally")[2]
+    assert "3 VMs created, 3 VMs deleted" in end
+    assert "Lowest number of serving VMs: 3 of 3." in end
+    assert end.endswith("The fleet matches its spec.\n")
 
 
 def test_demo_uses_the_examples() -> None:

@@ -1,9 +1,9 @@
-"""``evenkeel start``, ``stop``, ``deallocate``, ``restart`` and ``redeploy``: one operation on one instance."""
+"""``evenkeel start``, ``stop``, ``deallocate``, ``restart``, ``redeploy``, ``reimage`` and ``drain``: one operation on one instance."""
 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -16,30 +16,40 @@ from controller.cli.options.strict_command import StrictCommand
 from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.terminal.printer import Printer
     from controller.sources.allowed_groups import AllowedGroup
 
-_OPERATIONS = {
-    "start": ("start", "Start a stopped instance."),
-    "stop": (
-        "powerOff",
-        "Stop an instance without releasing its host. Azure still charges for it.",
-    ),
-    "deallocate": ("deallocate", "Stop a Regular instance and release its host."),
-    "restart": ("restart", "Restart an instance."),
-    "redeploy": ("redeploy", "Move an instance to another host. Local disks are erased."),
-}
-_LIMITS = """ Without --force, it fails if another instance of the pool is unavailable, or if this is the last
-available one. Evenkeel does not start stopped instances automatically."""
-_MORE = """
+_FLOOR = """Without --force, it fails if too few other instances are available: one of a pool may be missing, or as many as
+update.maxUnavailable allows, but never the last one or the majority of a quorum."""
+_SENT = "The command returns when Azure has accepted the request."
+_DISRUPTS = f"""{_SENT} If the spec has drain, it only records the request, and the daemon or
+`evenkeel reconcile --until-converged` sends it after the drain.
 
-The command returns when Azure has accepted the request.{limits}
+{_FLOOR}"""
+_STAYS_OFF = "It stays off until `evenkeel start`, also if the spec has repair."
+_TEXTS = {
+    "start": f"Start a stopped instance.\n\n{_SENT}",
+    "stop": f"Stop an instance without releasing its host. Azure still charges for it. {_STAYS_OFF}\n\n{_DISRUPTS}",
+    "deallocate": f"Stop a Regular instance and release its host. {_STAYS_OFF}\n\n{_DISRUPTS}",
+    "restart": f"Restart an instance.\n\n{_DISRUPTS}",
+    "redeploy": f"Move an instance to another host. Local disks and ephemeral OS disks are erased.\n\n{_DISRUPTS}",
+    "reimage": f"Give an instance a new OS disk from its image. Locks and holds forbid it.\n\n{_DISRUPTS}",
+    "drain": f"""Take an instance out of service until --cancel. It keeps running.
+
+This command only records the request. The daemon, or `evenkeel reconcile --until-converged`, stops new connections from its load
+balancers and calls the hooks in spec.drain.
+
+{_FLOOR}""",
+}
+_EXAMPLE = """
 
 \b
 Example:
-  evenkeel {name} web/web-000003 --reason "kernel update"
+  evenkeel {name} web/web-000003{consent} --reason "ticket 4711"
 """
 
 
@@ -56,11 +66,13 @@ def _run(
 ) -> int:
     """Run the operation."""
     from controller.cli.change.power_operation import PowerRequest, operate
-    from providers.base import PowerOperation
+    from controller.spec.values import Action
 
+    if modes.get("cancel") and modes.get("force"):
+        raise click.UsageError("--cancel and --force cannot be combined")
     return operate(
         PowerRequest(
-            operation=PowerOperation(_OPERATIONS[name][0]),
+            action=Action[name.upper()],
             instance=instance[0],
             paths=paths,
             allowed_groups=allowed_groups,
@@ -72,19 +84,33 @@ def _run(
     )
 
 
+def _own_options(name: str) -> list[Callable[[Any], Any]]:
+    """Return the options that not all of these commands have, the last one first."""
+    if name == "start":
+        return []
+    is_drain = name == "drain"
+    flags = {
+        "--cancel": "Put the instance back into service."
+        if is_drain
+        else "Withdraw a request that waits for its drain.",
+        "--force": f"Proceed even if too few other instances are available{'' if is_drain else ', and without a drain'}.",
+    }
+    if name == "reimage":
+        flags["--erase-os-disk"] = "Confirm that the OS disk is erased. Required."
+    return [click.option(flag, is_flag=True, help=text) for flag, text in flags.items()]
+
+
 def _command(name: str) -> click.Command:
     function = partial(_run, name)
     function.__doc__ = _run.__doc__  # a partial function has neither text nor name
     function.__name__ = name  # type: ignore[attr-defined]
-    for option in (
+    options: tuple[Callable[[Any], Any], ...] = (
         printer_options(["text", "json", "yaml"]),
         source_options,
         allow_group_option,
         specs_option,
         recording_options,
-        click.option(
-            "--force", is_flag=True, help="Proceed even if too few other instances are available."
-        ),
+        *_own_options(name),
         click.option(
             "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
         ),
@@ -95,10 +121,13 @@ def _command(name: str) -> click.Command:
             callback=lambda context, parameter, given: read_instances(context, parameter, (given,)),
             shell_complete=complete_fleets,
         ),
-    ):
-        function = option(function)  # type: ignore[assignment]
-    text = _OPERATIONS[name][1] + _MORE.format(name=name, limits="" if name == "start" else _LIMITS)
+    )
+    for option in options:
+        function = option(function)
+    text = _TEXTS[name] + _EXAMPLE.format(
+        name=name, consent=" --erase-os-disk" * (name == "reimage")
+    )
     return click.command(name, cls=StrictCommand, help=text, epilog=SHORT_EXIT_CODES)(function)
 
 
-commands = {name: _command(name) for name in _OPERATIONS}
+commands = {name: _command(name) for name in _TEXTS}

@@ -1,4 +1,4 @@
-"""``evenkeel rollout``: shows, pauses, continues or restarts the rollouts of a fleet."""
+"""``evenkeel rollout``: shows and controls the rollouts of a fleet."""
 
 from __future__ import annotations
 
@@ -24,22 +24,28 @@ _HELP = """Show or control the rollout that follows an edit of a fleet's templat
 
 \b
 Actions:
-  status    show how many instances are up to date, and what the rollout waits for
+  status    show the progress, and the VMs that are replaced or restarted
   pause     start no further replacements
   resume    continue after a pause
-  restart   replace all instances, also those that are up to date
+  undo      return to the earlier template, until the template is edited again
+  restart   replace all instances; after a rollback, try the template again
+  promote   end the present step without its bake time and gate
 
-To undo a rollout, undo the edit of the spec.
+All actions except status only change a tag of the scale set. The daemon, or
+`evenkeel reconcile --until-converged`, does the work.
 
 \b
 Examples:
   evenkeel rollout status web
   evenkeel rollout pause web --reason "errors in the log"
+  evenkeel rollout undo web --dry-run
 """
 
 
 @click.command("rollout", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument("action", type=click.Choice(["status", "pause", "resume", "restart"]))
+@click.argument(
+    "action", type=click.Choice(["status", "pause", "resume", "undo", "restart", "promote"])
+)
 @click.argument("fleet", metavar="FLEET", callback=read_name, shell_complete=complete_fleets)
 @click.option(
     "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
@@ -62,12 +68,19 @@ def command(  # noqa: PLR0913 -- one for each option
 ) -> int:
     """Show the rollout, or record the request."""
     from controller.cli.change.change_rollout import RolloutRequest, change_rollout
+    from controller.cli.inspect.load_specs import load_specs, select_one
+    from controller.cli.inspect.rollout_status import show_rollout
     from controller.core.rollout.control import Command
 
+    if action == "status":
+        printer.message(f"evenkeel: {source.sentence}")
+        return show_rollout(
+            select_one(load_specs(paths, printer, allowed_groups), fleet), source, printer
+        )
     return change_rollout(
         RolloutRequest(
             fleet=fleet,
-            action=None if action == "status" else Command(action),
+            action=Command(action),
             paths=paths,
             allowed_groups=allowed_groups,
             source=source,

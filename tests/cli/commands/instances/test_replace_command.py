@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.cli.commands.instances.running_fleet import words
+
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
@@ -101,3 +103,15 @@ def test_request_waits_for_a_deletion(shell: Shell) -> None:
     assert asked.code == 0
     assert "waiting for the deletion of web-" in asked.err
     assert len(_names(shell)) == 2
+
+
+def test_requests_must_fit_the_tag(shell: Shell) -> None:
+    """If the tags of the spec leave the marks one tag, more requests than it has room for are refused as a whole."""
+    path = shell.spec(replicas=60)
+    tags = ", ".join(f"t{number}: x" for number in range(36))
+    shell.write(path, (shell.folder / path).read_text(encoding="utf-8") + f"  tags: {{{tags}}}\n")
+    assert shell.run("reconcile", path, "--until-converged").code == 0
+    names = [f"web/web-{serial:06d}" for serial in range(1, 61)]
+    assert "the tag evenkeel-leaving is full" in words(shell.run("replace", *names).err)
+    assert shell.run("replace", *names[:50]).code == 0
+    assert len(shell.run("rollout", "status", "web", "-o", "json").document["instances"]) == 50

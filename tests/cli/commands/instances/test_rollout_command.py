@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 import pytest
+
+from controller.cli.inspect.load_specs import read_specs
+from controller.engine.reconcile.reconciler import run_pass
+from controller.spec.values import Controller
+from tests.cli.commands.instances.running_fleet import PATH, RunningFleet, words
 
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
@@ -70,40 +78,137 @@ def test_restart_replaces_current_vms(shell: Shell) -> None:
 def test_fleet_without_rollouts(shell: Shell) -> None:
     """Without ``update`` in the spec, the command says what to add."""
     shell.converged(replicas=3)
-    refused = shell.run("rollout", "status", "web")
+    assert (
+        "no rollouts, because the spec has no update" in shell.run("rollout", "status", "web").out
+    )
+    refused = shell.run("rollout", "pause", "web")
     assert refused.code == 1
     assert "add spec.update" in refused.err
 
 
 def test_long_observation_is_awaited(shell: Shell) -> None:
-    """``--until-converged`` waits for a first VM that must serve for half an hour."""
+    """``--until-converged`` waits for a first VM that must serve for twenty minutes."""
     path = _rolling(shell)
-    _edit(shell, path, "steps: []", "steps: [{members: 1, bakeMinutes: 30}]")
+    _edit(shell, path, "steps: []", "steps: [{members: 1, bakeMinutes: 20}]")
     _edit(shell, path, "sizeGiB: 64", "sizeGiB: 128")
     ended = shell.run("reconcile", path, "--until-converged")
     assert ended.code == 0
     assert "the new VMs must serve until" in " ".join(ended.err.split())
 
 
-def test_broken_template_stops_the_rollout(shell: Shell) -> None:
-    """If the first new VM does not start, the last sentence says that the rollout is stuck, and all old VMs remain."""
-    scenario = shell.folder / "broken.yaml"
-    scenario.write_text(
-        "apiVersion: evenkeel/v1alpha1\nkind: Scenario\nmetadata: {name: broken}\n"
-        "spec: {creations: [{outcome: OSProvisioningTimedOut, skip: 3, times: 9}]}\n",
-        encoding="utf-8",
-    )
-    path = shell.spec(replicas=3)
-    _edit(shell, path, "  placement:", "  update: {steps: []}\n  placement:")
-    assert shell.run("reconcile", path, "--scenario", str(scenario), "--until-converged").code == 0
-    _edit(shell, path, "sizeGiB: 64", "sizeGiB: 128")
-    ended = shell.run("reconcile", path, "--until-converged")
+def test_broken_template_is_rolled_back(shell: Shell) -> None:
+    """After an automatic rollback the old VMs remain, ``wait`` fails at once, and no output says that the spec is met (L53)."""
+    fleet = RunningFleet.create(shell, "update: {progressDeadlineMinutes: 2}")
+    fleet.use("{badTemplates: [{contains: '\"diskSizeGB\": 128'}]}")
+    fleet.edit()
+    ended = fleet.reconcile()
     assert ended.code == 1
-    assert "the rollout of web is stuck" in " ".join(ended.out.split())
-    items = shell.run("get", "instances", "web", "-o", "json").document["items"]
-    assert [one["replacing"] for one in items] == [True, False, False, False]
-    explained = shell.run("explain", "web/web-000001")
-    assert "it is being replaced" in " ".join(explained.out.split())
+    assert list(fleet.states()) == ["web-000001", "web-000002", "web-000003"]
+    waited = shell.run("wait", "web")
+    assert (waited.code, "RolledBack" in waited.err, "timed out" in waited.err) == (1, True, False)
+    status = shell.run("rollout", "status", "web")
+    assert "RolledBack (Failed)" in status.out
+    assert "does not match its spec" in status.out
+    assert fleet.status()["matchesSpec"] is False
+    others = [shell.run(command, "web") for command in ("describe", "explain")]
+    for ran in (ended, waited, status, *others, shell.run("reconcile", PATH, "--dry-run")):
+        assert not re.search(
+            "matches its spec|match their specs|as its spec says", words(ran.out + ran.err)
+        ), ran.out
+    assert "is tried again" in shell.run("rollout", "restart", "web").out
+
+
+def test_status_of_a_running_rollout(shell: Shell) -> None:
+    """During a drain the status has the numbers, the edit, and both VMs, and ``wait`` does not end early."""
+    fleet = RunningFleet.create(shell, "update: {}", "drain: {}")
+    fleet.edit()
+    fleet.reconcile("--timeout", "150")
+    text = words(shell.run("rollout", "status", "web").out)
+    for part in (
+        "web 3 desired, 4 total, 3 available Rolling template ",
+        "step 1 of 2 [######..............] 1 of 3 up to date, 0 failed changes: osDisk.diskSizeGB 64 -> 128",
+        "Draining to be replaced its template or size is outdated; existing connections get time to end, until ",
+        "Available takes the place of web-00000",
+    ):
+        assert part in text
+    status = fleet.status()
+    (drained,) = [one for one in status["instances"] if one["stage"] == "Draining"]
+    assert (drained["inPlace"], drained["successor"]) == (
+        False,
+        {"name": "web-000004", "state": "Available"},
+    )
+    assert status["pools"][0]["imageVersion"] in text
+    assert "timed out" in shell.run("wait", "web", "--timeout", "30").err
+
+
+def test_promote_and_undo(shell: Shell) -> None:
+    """``promote`` ends a bake time and ``undo`` restores the earlier template; each is refused where it has no meaning."""
+    fleet = RunningFleet.create(shell, "update: {steps: [{members: 1, bakeMinutes: 600}]}")
+    assert "no earlier template" in words(shell.run("rollout", "undo", "web").err)
+    assert "no rollout is waiting" in words(shell.run("rollout", "promote", "web", "--dry-run").err)
+    assert "is not paused" in shell.run("rollout", "resume", "web").out
+    fleet.edit("port: 80", "port: 81")
+    fleet.reconcile("--timeout", "300")
+    assert "the new VMs must serve until" in words(shell.run("wait", "web", "--timeout", "30").err)
+    assert {one["inPlace"] for one in fleet.status()["instances"]} == {True}
+    for options, step in ((("--dry-run",), 1), ((), 2)):
+        assert shell.run("rollout", "promote", "web", *options).code == 0
+        assert fleet.status()["pools"][0]["step"] == step
+    assert "--state-dir" in shell.run("rollout", "undo", "web", "--state-dir", "elsewhere").err
+    assert shell.run("rollout", "undo", "web").code == 0
+    assert "timed out" not in shell.run("wait", "web").err
+    fleet.reconcile()
+    assert "3 of 3 on the earlier template" in shell.run("rollout", "status", "web").out
+    fleet.edit("port: 81", "port: 80")
+    assert fleet.reconcile().code == 0
+
+
+def test_wait_names_a_closed_window(shell: Shell) -> None:
+    """A rollout that waits for its window is neither ready nor stalled, and the status says when it continues."""
+    fleet = RunningFleet.create(
+        shell, "update: {windows: {deny: [{from: 2000-01-01, until: 2000-01-02}]}}"
+    )
+    last = datetime.fromisoformat(
+        shell.run("hold", "web/web-000001", "--for", "2d", "--dry-run", "-o", "json").document[
+            "hold"
+        ]["until"]
+    )
+    fleet.edit("2000-01-02", f"{last:%Y-%m-%d}")
+    fleet.edit()
+    waited = words(shell.run("wait", "web", "--timeout", "30").err)
+    assert "timed out" in waited
+    assert "the window is closed" in waited
+    assert "waiting: the window is closed, until " in words(
+        shell.run("rollout", "status", "web").out
+    )
+
+
+def test_older_checkout_changes_no_target(shell: Shell) -> None:
+    """With another template than the daemon's, a person can only pause, and the rollout keeps its target."""
+    fleet = RunningFleet.create(shell, "update: {}")
+    fleet.edit()
+    (spec,) = read_specs([str(shell.folder / PATH)]).fleets
+    with fleet.opened() as opened:
+        daemon = replace(
+            spec,
+            controller=Controller(
+                "abcd1234", "bastion", is_lasting=True, edited_at=opened.clock.now
+            ),
+        )
+        opened.run(run_pass(daemon, opened.provider, opened.clock))
+    before = fleet.status()["pools"][0]
+    fleet.edit("sizeGiB: 128", "sizeGiB: 32")
+    assert (
+        "the daemon on bastion uses another template" in shell.run("rollout", "restart", "web").err
+    )
+    assert shell.run("rollout", "pause", "web").code == 0
+    fleet.edit("sizeGiB: 32", "sizeGiB: 128")
+    after = fleet.status()["pools"][0]
+    assert (after["state"], after["source"], after["target"]) == (
+        "Paused",
+        before["source"],
+        before["target"],
+    )
 
 
 def test_control_characters_are_visible(shell: Shell) -> None:

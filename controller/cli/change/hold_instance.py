@@ -1,0 +1,157 @@
+"""The command ``hold``: sets or removes the tag that keeps a VM from being deleted or changed."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.cli.change.instance_checks import find_member, print_outcome
+from controller.cli.change.scale_set_tags import CommandOptions, open_access, refused
+from controller.cli.inspect.fleet_context import context_of
+from controller.cli.inspect.load_specs import select_one
+from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Tag
+from controller.core.model.tags import HOLD, VALUE_LIMIT, parse_hold
+from controller.core.protection.deletion_blockers import hold_of
+from controller.engine.system.users import actor_of
+from controller.formats.text import time_text
+from controller.formats.views.phrases import moment
+from controller.spec.values import Hold
+from providers.base import TagChange
+from providers.errors import ProviderError
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.cli.change.scale_set_tags import FleetAccess
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Fleet
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HoldRequest(CommandOptions):
+    """The options of ``hold``. ``instance`` is a pair of a fleet and a VM. ``force``: another owner's hold may be changed."""
+
+    instance: tuple[str, str]
+    owner: str | None = None
+    until: datetime | None = None
+    seconds: float | None = None
+    cancel: bool = False
+    force: bool = False
+
+
+def hold_instance(request: HoldRequest) -> int:
+    """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
+    fleet = select_one(request.load_specs(), request.instance[0])
+    with open_access(request, "hold") as access:
+        context, member, hold = access.composition.run(_change(request, fleet, access))
+    result = "set" if hold else "removed" if member.hold else "unchanged"
+    result = f"would be {result}" if request.dry_run and result != "unchanged" else result
+    notes = [] if hold or member.hold else [f"It has no tag {HOLD}."]
+    if hold:
+        end = (
+            moment(hold.until)
+            if hold.until
+            else f"`evenkeel hold {fleet.title}/{member.name} --cancel`"
+        )
+        notes.append(f"{hold.owner} holds it until {end}.")
+    elif other := hold_of(fleet, context.observed, replace(member, hold=None), context.now):
+        notes.append(f"The spec or the scale set still has a hold: it is {other.detail}.")
+    shown = (
+        {
+            "owner": hold.owner,
+            "until": time_text(hold.until) if hold.until else None,
+            "reason": hold.reason,
+        }
+        if hold
+        else None
+    )
+    print_outcome(
+        request.printer,
+        f"hold {fleet.title}/{member.name}: {result}",
+        notes,
+        {
+            "operation": "hold",
+            "fleet": fleet.title,
+            "instance": member.name,
+            "result": result,
+            "hold": shown,
+        },
+    )
+    return Exit.DONE
+
+
+async def _change(
+    request: HoldRequest, fleet: Fleet, access: FleetAccess
+) -> tuple[PlanningContext, Member, Hold | None]:
+    report = await access.observe(fleet, by_name=True)
+    context = context_of(fleet, report)
+    member = find_member(context, request.instance[1], must_stay=not request.cancel)
+    owner = (request.owner or _person()).strip()
+    hold = (
+        None
+        if request.cancel
+        else Hold(
+            owner=owner, reason=request.recording.reason.strip(), until=_end(request, context.now)
+        )
+    )
+    value = _tag_value(hold) if hold else None
+    before = member.hold
+    if (
+        before
+        and before.owner != owner
+        and (before.until is None or before.until > context.now)
+        and not request.force
+    ):
+        raise CommandError(
+            f"{member.name} is held by {before.owner}{': ' * bool(before.reason)}{before.reason}",
+            hint=f"to {'replace' if hold else 'remove'} this hold as {owner}, add --force",
+        )
+    if request.dry_run or not (hold or before):
+        return context, member, hold
+    # The tag of a VM has the letter case in which a person first wrote it.
+    tags = {next((one for one in member.instance.tags if one.lower() == HOLD), HOLD): value}
+    why = request.recording.sentence("sets a hold" if hold else "removes the hold")
+    provider = access.provider_for(fleet, report, Tag(member.name, tags, Reason.ASKED, why))
+    try:
+        await provider.operate(fleet.ref, member.name, TagChange(tags))
+    except ProviderError as error:
+        raise refused(member.name, error, "Microsoft.Resources/tags/write") from error
+    return context, member, hold
+
+
+def _person() -> str:
+    """Return who runs the command; under ``sudo`` the person before it."""
+    return actor_of("", os.environ).rpartition("@")[0].partition(" as ")[0]
+
+
+def _end(request: HoldRequest, now: datetime) -> datetime | None:
+    end = request.until if request.seconds is None else now + timedelta(seconds=request.seconds)
+    if end is not None and end <= now:
+        raise CommandError(f"--until is in the past: it is now {moment(now)}", code=Exit.USAGE)
+    return end.replace(microsecond=0) if end else None
+
+
+def _tag_value(hold: Hold) -> str:
+    """Return the text of the tag. Raises ``CommandError`` unless it fits and is read as the same hold."""
+    fields = {
+        "owner": hold.owner,
+        "until": time_text(hold.until) if hold.until else None,
+        "reason": hold.reason,
+    }
+    value = ";".join(f"{name}={text}" for name, text in fields.items() if text)
+    if not value.isprintable():
+        problem = "--owner and --reason must be one line without control characters"
+    elif parse_hold(value) != hold:
+        problem = "--owner must not be blank, and neither it nor --reason may contain ;owner=, ;until= or ;reason="
+    elif len(value) > VALUE_LIMIT:
+        problem = f"a tag has at most {VALUE_LIMIT} characters: shorten --owner or --reason by {len(value) - VALUE_LIMIT}"
+    else:
+        return value
+    raise CommandError(
+        f"the hold cannot be stored in the tag {HOLD}", hint=problem, code=Exit.USAGE
+    )

@@ -1,0 +1,108 @@
+"""``evenkeel hold``: keeps an instance from being deleted or changed."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import click
+
+from controller.cli.options.allowed_groups import allow_group_option
+from controller.cli.options.definitions import printer_options, source_options, specs_option
+from controller.cli.options.fleet_names import complete_fleets
+from controller.cli.options.parsing import read_instances
+from controller.cli.options.recording import recording_options
+from controller.cli.options.strict_command import StrictCommand
+from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+
+_HELP = """Keep an instance as it is: Evenkeel does not delete, replace, repair or update it.
+
+The hold is the tag evenkeel-hold of the instance, with an owner, an end and the
+text of --reason. Without --until or --for, it lasts until --cancel.
+
+\b
+Examples:
+  evenkeel hold web/web-000003 --for 2d --reason "disk is evidence"
+  evenkeel hold web/web-000003 --owner ana --until 2030-12-24
+  evenkeel hold web/web-000003 --cancel
+"""
+
+_DURATION = re.compile(r"(?:(\d{1,4})d)?(?:(\d{1,5})h)?(?:(\d{1,6})m)?")
+_DATE = re.compile(r"\d{4}-\d\d-\d\d")
+_LAST_YEAR = 9000
+
+
+def _read_duration(
+    _context: click.Context, _parameter: click.Parameter, given: str | None
+) -> float | None:
+    """Return the seconds of ``--for``. A number needs a unit: a hold that is meant for days must not end after seconds."""
+    if given is None:
+        return None
+    found = _DURATION.fullmatch(given.strip())
+    days, hours, minutes = (int(one or 0) for one in found.groups()) if found else (0, 0, 0)
+    if not (days or hours or minutes):
+        raise click.BadParameter(f"{given!r} is not a duration, such as 30m, 12h, 7d or 1d12h")
+    return timedelta(days=days, hours=hours, minutes=minutes).total_seconds()
+
+
+def _read_end(
+    _context: click.Context, _parameter: click.Parameter, given: str | None
+) -> datetime | None:
+    """Return the time of ``--until``, as in the tag: a date is included, and a time without a zone is UTC."""
+    if given is None:
+        return None
+    text = given.strip()
+    try:
+        end = datetime.fromisoformat(text) if _DATE.match(text) else None
+    except ValueError:
+        end = None
+    if end is None or not 1 < end.year <= _LAST_YEAR:
+        raise click.BadParameter(
+            f"{given!r} is not a date or time, such as 2030-12-24 or 2030-12-24T18:00+01:00"
+        )
+    end = end.astimezone(UTC) if end.tzinfo else end.replace(tzinfo=UTC)
+    return end + timedelta(days=1) if _DATE.fullmatch(text) else end
+
+
+@click.command("hold", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
+@click.argument(
+    "instance",
+    metavar="FLEET/INSTANCE",
+    callback=lambda context, parameter, given: read_instances(context, parameter, (given,))[0],
+    shell_complete=complete_fleets,
+)
+@click.option(
+    "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
+)
+@click.option(
+    "--owner", metavar="NAME", help="Person or team responsible. Default: your user name."
+)
+@click.option(
+    "--until",
+    metavar="TIME",
+    callback=_read_end,
+    help="End: a date, which is included, or a time. UTC unless it has an offset.",
+)
+@click.option(
+    "--for",
+    "seconds",
+    metavar="DURATION",
+    callback=_read_duration,
+    help="End after this time, such as 30m, 12h or 7d.",
+)
+@click.option("--cancel", is_flag=True, help="Remove the hold.")
+@click.option("--force", is_flag=True, help="Replace or remove the hold of another owner.")
+@recording_options
+@specs_option
+@allow_group_option
+@source_options
+@printer_options(["text", "json", "yaml"])
+def command(**options: Any) -> int:
+    """Set or remove the hold."""
+    from controller.cli.change.hold_instance import HoldRequest, hold_instance
+
+    request = HoldRequest(**options)
+    if sum(map(bool, (request.until, request.seconds, request.cancel))) > 1:
+        raise click.UsageError("use only one of --until, --for and --cancel")
+    return hold_instance(request)
