@@ -32,10 +32,11 @@ _NOT_STORED = "use the state directory (--state-dir) or lease container (EVENKEE
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RolloutRequest(CommandOptions):
-    """The options of ``rollout``."""
+    """The options of ``rollout``. ``pool`` None: all pools to which the action applies."""
 
     fleet: str
     action: Command
+    pool: str | None = None
 
 
 def change_rollout(request: RolloutRequest) -> int:
@@ -48,26 +49,33 @@ def change_rollout(request: RolloutRequest) -> int:
             if fleet.update.is_given
             else "add spec.update to its spec, such as: update: {}",
         )
-    why = request.recording.sentence(f"rollout {action.value}")
-    change = TagChange(lambda context: {ROLLOUT: _new_value(context, action)}, why)
+    why = request.recording.sentence(
+        f"rollout {action.value}" + (f" of pool {request.pool}" if request.pool else "")
+    )
+    change = TagChange(lambda context: {ROLLOUT: _new_value(context, action, request.pool)}, why)
     with open_access(request, "rollout") as access:
         report = access.composition.run(access.change_tags(fleet, change))
-    headline, *notes = _outcome(context_of(fleet, report), action)
+    headline, *notes = _outcome(context_of(fleet, report), action, request.pool)
     if request.dry_run:
         headline, notes = f"rollout {action.value} {fleet.title}: would be accepted", []
-    document = {"fleet": fleet.title, "action": action.value, "dryRun": request.dry_run}
+    document = {
+        "fleet": fleet.title,
+        "action": action.value,
+        "pool": request.pool,
+        "dryRun": request.dry_run,
+    }
     instance_checks.print_outcome(request.printer, headline, notes, document)
     return Exit.DONE
 
 
-def _new_value(context: PlanningContext, action: Command) -> str:
+def _new_value(context: PlanningContext, action: Command, pool: str | None) -> str:
     """Return the value of the tag after a command. Raises ``CommandError`` if it is not possible."""
     title = context.fleet.title
     if context.fleet.absent:
         raise CommandError(f"fleet {title} has no rollouts, because its spec has state: Absent")
     if host := daemon_with_other_template(context):
         # The template of this spec must not become the target of the daemon's rollout. A pause cannot wait for that.
-        if action is not Command.PAUSE:
+        if action is not Command.PAUSE or pool:
             raise CommandError(
                 f"the daemon on {host} uses another template for {title} than this spec has",
                 hint="use the same specs as the daemon, or wait until it has read them",
@@ -80,23 +88,27 @@ def _new_value(context: PlanningContext, action: Command) -> str:
         raise CommandError(
             f"the earlier templates of {title} cannot be read: {context.observed.versions_error}"
         )
-    if why := control.refusal(context, action):
+    if why := control.refusal(context, action, pool):
         raise CommandError(
             f"rollout {action.value} {title} is not possible: {why}",
             hint=_NOT_STORED * ("not stored" in why),
         )
-    return control.after_command(context, action)
+    return control.after_command(context, action, pool)
 
 
-def _outcome(before: PlanningContext, action: Command) -> list[str]:
-    """Say what a command has changed."""
-    title, progress = before.fleet.title, advance.advance(before).values()
+def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list[str]:
+    """Say what a command has changed, and in which pools unless that is all of them."""
+    title, chosen = before.fleet.title, sorted(control.pools_for(before, action, pool))
+    progress = [advance.advance(before)[name] for name in chosen]
+    subject = (
+        title if len(chosen) == len(before.fleet.pools) else f"{title} (pool {', '.join(chosen)})"
+    )
     is_paused = any(one.pause for one in progress)
     if action is Command.RESUME and not is_paused:
-        return [f"The rollout of {title} is not paused"]
-    lines = [_DONE[action].format(title)]
+        return [f"The rollout of {subject} is not paused"]
+    lines = [_DONE[action].format(subject)]
     if action is Command.RESTART and all(one.state is State.ROLLED_BACK for one in progress):
-        lines = [f"Restarted: the template in the spec of {title} is tried again"]
+        lines = [f"Restarted: the template in the spec of {subject} is tried again"]
     if action is Command.UNDO:
         lines.append(_UNDONE)
     if action is Command.PROMOTE and is_paused:

@@ -50,6 +50,7 @@ Examples:
 @click.option(
     "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
 )
+@click.option("--pool", metavar="NAME", help="Change only the rollout of this pool.")
 @recording_options
 @specs_option
 @allow_group_option
@@ -60,6 +61,7 @@ def command(  # noqa: PLR0913 -- one for each option
     fleet: str,
     *,
     dry_run: bool,
+    pool: str | None,
     recording: RecordingOptions,
     paths: tuple[str, ...],
     allowed_groups: tuple[AllowedGroup, ...],
@@ -73,6 +75,8 @@ def command(  # noqa: PLR0913 -- one for each option
     from controller.core.rollout.control import Command
 
     if action == "status":
+        if pool:
+            raise click.UsageError("status shows all pools; leave out --pool")
         printer.message(f"evenkeel: {source.sentence}")
         return show_rollout(
             select_one(load_specs(paths, printer, allowed_groups), fleet), source, printer
@@ -87,5 +91,6 @@ def command(  # noqa: PLR0913 -- one for each option
             printer=printer,
             recording=recording,
             dry_run=dry_run,
+            pool=pool,
         )
     )

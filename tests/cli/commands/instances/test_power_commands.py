@@ -115,7 +115,7 @@ def test_refused_request_leaves_no_mark(shell: Shell) -> None:
     fleet = RunningFleet.create(shell)
     fleet.use("{failures: [{call: operate, error: forbidden}]}")
     refused = shell.run("restart", "web/web-000001")
-    assert refused.code == 1
+    assert refused.code == 69
     assert "Microsoft.Compute/virtualMachines/restart/action" in refused.err
     assert "deploy the templates in deploy/azure again" in words(refused.err)
     assert (fleet.status()["available"], fleet.work()) == (3, [])
@@ -135,7 +135,7 @@ def test_only_start_needs_no_mark(shell: Shell) -> None:
     shell.run("stop", "web/web-000001")
     fleet.reconcile()
     fleet.use("{failures: [{call: putGroup, error: forbidden, times: 9}]}")
-    assert shell.run("stop", "web/web-000002", "--force").code == 1
+    assert shell.run("stop", "web/web-000002", "--force").code == 69
     started = shell.run("start", "web/web-000001")
     assert (started.code, started.out) == (0, "start web/web-000001: requested\n")
     assert "the start is not recorded" in started.err

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from datetime import datetime
+from textwrap import indent
 from typing import TYPE_CHECKING
 
 import pytest
@@ -229,3 +230,18 @@ def test_advice_for_equally_named_fleets(shell: Shell) -> None:
     shell.write(path, text.replace("sizeGiB: 64", "sizeGiB: 128") + "  update: {}\n")
     assert "`evenkeel rollout restart web-rg/web`" in shell.run("explain", "web-rg/web").out
     assert "web-rg/web" in shell.run("rollout", "restart", "web-rg/web").out
+
+
+def test_one_pool_is_paused(shell: Shell) -> None:
+    """With --pool, the other pools are unchanged, and an unknown pool is an error."""
+    text = (shell.folder / shell.spec(replicas=1)).read_text(encoding="utf-8")
+    head, _, pool = text.replace("  replicas: 1\n", "").partition("  sizes:")
+    pools = (
+        f"  - name: {name}\n    replicas: 1\n" + indent(f"  sizes:{pool}", "  ") for name in "ab"
+    )
+    shell.write(PATH, f"{head}  update: {{}}\n  pools:\n{''.join(pools)}")
+    fleet = RunningFleet(shell)
+    assert fleet.reconcile().code == 0
+    assert "no pool c" in shell.run("rollout", "pause", "web", "--pool", "c").err
+    assert "web (pool b)" in shell.run("rollout", "pause", "web", "--pool", "b").out
+    assert [one["state"] == "Paused" for one in fleet.status()["pools"]] == [False, True]
