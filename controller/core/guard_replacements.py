@@ -24,7 +24,7 @@ _WITHOUT_MARK = frozenset(
 _WITHOUT_DRAIN = frozenset({Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED})
 _TAGS = ("evenkeel-leaving", "evenkeel-leaving-2", "evenkeel-leaving-3", "evenkeel-leaving-4")
 # Capital letters are requests that wait.
-_ENTRY = re.compile(r"(\d+|[^:]+(?=:)):?([A-Za-z].*)")
+_ENTRY = re.compile(r"([^:]+(?=:)|\d+):?([A-Za-z].*)")
 _REPLACEMENT = re.compile(r"[aufdeps](?!/)")
 _WITH_SUBSTITUTE = re.compile(r"[aufdeps](?!/)|[om]/")
 

@@ -67,7 +67,10 @@ def with_later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Pla
 def _later(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
     # What this process remembers of requests on their way is settled in later passes.
     memory = replace(memory, deleting_since=(), unanswered_deletes=(), half_open=())
-    memory = memory_updates.after_observation(memory, observed, observed.observed_at)
+    memory = replace(
+        memory_updates.after_observation(memory, observed, observed.observed_at),
+        is_first_pass=False,
+    )
     fleet, observed = _without_waits(fleet), _without_load_balancers(fleet, observed)
     lacks_capacity = False
     for following in _plans(fleet, observed, memory, plan):
@@ -101,6 +104,7 @@ def _without_load_balancers(fleet: Fleet, observed: Observed) -> Observed:
 def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Plan]:
     """Yield the plan of each later pass. Times in which nothing happens are skipped."""
     size = max(len(observed.members), plan.desired)
+    forecast: set[str] = set()
     for number in range(_SPARE_PASSES + _PASSES_PER_VM * size):
         is_long = number * size > EXACT_WORK
         when = _next_pass_at(fleet, observed, plan, is_long=is_long)
@@ -113,7 +117,8 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
         remaining = None
         if _has_replacements(following) and (is_stopped or is_long):
             context = observe_context(fleet, observed, memory, observed.observed_at)
-            remaining = plan_remaining(context, following)
+            remaining = plan_remaining(context, following, forecast)
+            forecast.update(step.instance for step in (remaining.creates if remaining else ()))
         if is_stopped and remaining is None:
             return
         plan = remaining or following

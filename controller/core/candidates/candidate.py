@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.core.records.failed_requests import is_repeated
 from controller.core.records.memory_updates import failure_of
 from controller.spec.values import Action
 
@@ -19,9 +20,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
     from controller.core.records.marks import Mark
-
-_RETRIED = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
-"""Reasons whose requests are repeated after a refusal. For a repair it is a failed attempt, and a person sees it."""
 
 
 class Effect(IntEnum):
@@ -87,7 +85,7 @@ def _is_repeated(context: PlanningContext, name: str, mark: Mark) -> bool:
     if failure is None or mark.acted_at is None or mark.action is Action.UPDATE:
         return False
     is_latest = failure.at > mark.acted_at - timedelta(minutes=1)
-    return is_latest and (mark.reason in _RETRIED or not failure.is_refusal)
+    return is_latest and is_repeated(mark.reason, failure)
 
 
 def begun(context: PlanningContext, reason: Reason) -> list[tuple[Member, Mark]]:

@@ -65,7 +65,7 @@ def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Ca
         return None
     if not _is_overdue(context, member, mark):
         return candidate
-    words = f"it has not served since {mark.action}; repair or replace it"
+    words = f"it has not served since the action {mark.action}; repair or replace it"
     return candidate.hindered(
         Blocked(Prevented.NOT_SERVING, words), Effect.RESTS, needs_person=True
     )
@@ -104,7 +104,7 @@ def unless_broken(context: PlanningContext, candidate: Candidate) -> Candidate:
 def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
     return {
         mark.action: Blocked(
-            Prevented.NOT_SERVING, f"{one.name} has not served since {mark.action}"
+            Prevented.NOT_SERVING, f"{one.name} has not served since the action {mark.action}"
         )
         for reason in (Reason.OPERATION, Reason.MAINTENANCE)
         for one, mark in begun(context, reason)

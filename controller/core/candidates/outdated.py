@@ -138,7 +138,8 @@ def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blo
         phase = classify(one.instance, context.now)
         is_deallocated = phase is Phase.STOPPED and failures.is_excused(context, one)
         if phase not in {Phase.CREATING, Phase.RUNNING} and not is_deallocated:
-            words = f"{one.name} has the new template and does not serve"
+            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
+            words = f"{one.name} has the {which} template and does not serve"
             until = failures.failing(context, pool, progress).get(one.name)
             return Blocked(Prevented.NOT_SERVING, words, until=until)
     return None
@@ -155,13 +156,9 @@ def find_failed(context: PlanningContext) -> Iterator[Candidate]:
     for pool, progress in advance.running(context):
         due = {} if progress.pause else failures.failing(context, pool, progress)
         for member in members.updated(context, pool, progress) if due else ():
-            mark = present_marks(context).get(member.name)
-            is_marked = mark is not None and mark.reason is Reason.FAILED
-            has_failed = member.name in due and (is_marked or due[member.name] <= context.now)
+            has_failed = member.name in due and due[member.name] <= context.now
             if has_failed and failures.is_replaceable(context, progress, member):
-                yield Candidate(
-                    member, Reason.FAILED, "it has the new template and has not served in time"
-                )
+                yield Candidate(member, Reason.FAILED, "it is new and has not served in time")
 
 
 def find_expired(context: PlanningContext) -> Iterator[Candidate]:

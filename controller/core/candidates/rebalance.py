@@ -81,7 +81,8 @@ def _continued(
     lacking = pool.replicas - len(members.staying(context, pool)) + len(every)
     cells = _trial(context, pool, every) if lacking > 0 else []
     earlier: list[Member] = []
-    for member, reason in marked:
+    refused = {one.instance.tags.get(REPLACES) for one in context.by_phase.failed} - succeeded
+    for member, reason in (one for one in marked if one[0].name not in refused):
         if lacking > 0 and member.name not in succeeded:
             cell = next((one for one in cells if _suits(context, member, reason, one)), None)
             if cell is None:

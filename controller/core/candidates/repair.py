@@ -17,6 +17,7 @@ from controller.core.records.progress import State
 from controller.core.rollout import advance, failures, members, outage
 from controller.core.safety import limits
 from controller.spec.values import Action
+from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -104,6 +105,10 @@ def _actions(context: PlanningContext, member: Member) -> list[Action]:
     power = member.instance.power_state
     if power in {PowerState.RUNNING, PowerState.STARTING}:
         return list(wanted)
+    failure = member.instance.failure
+    if failure and allocation_failure(failure.code) is not AllocationFailure.OTHER:
+        # Azure had no capacity to start it. Nothing is wrong with the VM, and a new one would get none either.
+        return [Action.START] * (Action.RESTART in wanted)
     possible = (one for one in wanted if one is not Action.REDEPLOY or power is PowerState.STOPPED)
     return [Action.START if one is Action.RESTART else one for one in possible]
 

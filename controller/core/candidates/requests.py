@@ -49,7 +49,7 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
 def _is_carried_out(context: PlanningContext, member: Member, mark: Mark) -> bool:
     """Whether the action has ended, and the VM serves again if it should. If that takes too long, it is left to repair."""
     if mark.acted_at is None:
-        return False
+        return mark.action is Action.START and member.instance.power_state is PowerState.RUNNING
     if context.now >= mark.acted_at + progress_deadline(context.fleet):
         return True
     is_as_asked = mark.is_by_person or context.health[member.name] is Answer.YES

@@ -26,6 +26,7 @@ from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.protection import deletion_blockers
 from controller.core.records import marks
+from controller.core.records.pace import read_pace
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -83,8 +84,8 @@ class Source:
         earlier: The template and sizes for the others.
         earlier_image_version: As ``image_version``, for these.
         blocked: Why the others cannot be created, if ``earlier`` is unknown.
-        is_rollback: All VMs should have ``earlier``.
-        outdated: The VMs that the rollout replaces.
+        prefers_earlier: A scale-in keeps VMs with ``earlier`` rather than others.
+        proven: Serving VMs with the earlier template, while the new one has not passed its steps.
     """
 
     image_version: str = ""
@@ -92,8 +93,8 @@ class Source:
     earlier: PoolVersion | None = None
     earlier_image_version: str = ""
     blocked: Blocked | None = None
-    is_rollback: bool = False
-    outdated: frozenset[str] = frozenset()
+    prefers_earlier: bool = False
+    proven: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,18 +157,23 @@ class PlanningContext:
         return copy
 
     def as_wanted(self, pool: Pool) -> Pool:
-        """Return a pool with the template and sizes that its VMs should have: after a rollback, the earlier ones."""
+        """Return a pool with the template and sizes that a scale-in keeps: the earlier ones while the new ones are not proven."""
         source = self.sources.get(pool.name)
-        if source is None or source.earlier is None or not source.is_rollback:
+        if source is None or source.earlier is None or not source.prefers_earlier:
             return pool
         return replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
 
     def since(self, member: Member) -> datetime:
-        """Return since when this process has seen a VM that does not certainly serve in its present phase."""
-        known = self.cached(
-            "since", lambda: {name: moment for name, _, moment in self.memory.not_serving_since}
-        )
-        return known.get(member.name, self.now)
+        """Return since when a VM that does not certainly serve is known to be so."""
+        return self.cached("since", self._not_serving_since).get(member.name, self.now)
+
+    def _not_serving_since(self) -> dict[str, datetime]:
+        known = {name: moment for name, _, moment in self.memory.not_serving_since}
+        stored = dict(read_pace(self.observed).not_serving)
+        for member in self.by_phase.staying if stored else ():
+            if not member.adopted and (moment := stored.get(serials.serial_of(member.name) or 0)):
+                known[member.name] = min(moment, known.get(member.name, self.now))
+        return known
 
     @property
     def size(self) -> int:

@@ -154,6 +154,7 @@ class Memory:
             before this process deleted the VM, with the name of that VM.
         failed_deletes: VMs whose deletion failed after Azure had accepted it.
         not_serving_since: The phase of each VM that does not certainly serve, and when it was first observed in it.
+        is_first_pass: Whether the latest observation is the first of this process; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
         hook_answers: The latest answers of hooks.
         failed_requests: Operations and changes of backend pools that were not made.
@@ -184,6 +185,7 @@ class Memory:
     failed_deletes: tuple[FailedDelete, ...] = ()
     answered_reservation: datetime | None = None
     not_serving_since: tuple[tuple[str, Phase, datetime], ...] = ()
+    is_first_pass: bool | None = None
     outages: tuple[tuple[str, datetime], ...] = ()
     hook_answers: tuple[HookAnswer, ...] = ()
     failed_requests: tuple[FailedRequest, ...] = ()

@@ -79,6 +79,8 @@ def describe(call: HookCall, answer: HookAnswer | None) -> str:
         return f"{hook} must answer"
     if answer.result is HookResult.DONE:
         return f"{hook} must answer done for {answer.quiet_seconds} seconds"
+    if answer.result is HookResult.UNDEFINED and answer.message:
+        return answer.message
     state = {HookResult.PENDING: "is not done", HookResult.FAILED: "failed"}.get(
         answer.result, "is not defined"
     )

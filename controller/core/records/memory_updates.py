@@ -43,6 +43,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     marks = marks_by_name(observed) if memory.hook_answers else {}
     return replace(
         memory,
+        is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         failed_requests=tuple(
             one for one in memory.failed_requests if abs(now - one.at) < RETRY_AFTER_REFUSAL
@@ -57,7 +58,7 @@ def _is_relevant(call: HookCall, marks: Mapping[str, Mark]) -> bool:
     mark = marks.get(call.member)
     if mark is None:
         return call.phase is HookPhase.GATE
-    return mark.restoring if call.phase is HookPhase.CANCEL else mark.drained_at is not None
+    return mark.restoring if call.phase is HookPhase.CANCEL else mark.has_no_traffic
 
 
 def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:

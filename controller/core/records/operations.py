@@ -59,8 +59,13 @@ def key_of_operation(operation: FleetOperation) -> str:
 
 
 def read_operations(observed: Observed) -> dict[str, Reach]:
-    """Read the tag."""
-    entries = filter(None, map(_ENTRY.fullmatch, values.read(observed, OPERATIONS).split()))
+    """Read the tag of the scale set."""
+    return parse_operations(values.read(observed, OPERATIONS))
+
+
+def parse_operations(value: str) -> dict[str, Reach]:
+    """Parse the tag. Invalid entries are left out."""
+    entries = filter(None, map(_ENTRY.fullmatch, value.split()))
     return {
         entry[1]: Reach(
             int(entry[2] or 0),

@@ -1,7 +1,8 @@
 """When VMs were last disrupted on schedule, as recorded in a tag of the scale set: ``hu2x0:2 hu2x5:1 !hu2w1``.
 
 Each entry has the end of a period of five minutes, and how many VMs were marked in it. The entry with ``!`` is when a VM that
-rebalancing needed could not be created.
+rebalancing needed could not be created. Entries such as ``?41:hu2w1`` say since when a VM has not served; only a process in its
+first pass writes them, so that single passes, as from cron, can measure a grace period.
 """
 
 from __future__ import annotations
@@ -23,15 +24,18 @@ if TYPE_CHECKING:
 HOUR = timedelta(hours=1)
 _PERIOD_MINUTES = 5
 _PERIOD = re.compile(rf"({values.TIME}):(\d{{1,4}})")
+MAX_NOT_SERVING = 8
+_NOT_SERVING = re.compile(rf"\?(\d{{1,8}}):({values.TIME})")
 _REFUSAL = re.compile(rf"!({values.TIME})")
 
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """How many VMs were marked in each period of the last hour, and when rebalancing last found no capacity."""
+    """How many VMs were marked in each period of the last hour, when rebalancing last found no capacity, and since when VMs have not served."""
 
     periods: tuple[tuple[datetime, int], ...] = ()
     refused_at: datetime | None = None
+    not_serving: tuple[tuple[int, datetime], ...] = ()
 
     @property
     def count(self) -> int:
@@ -43,7 +47,8 @@ class Pace:
         """The value of the tag."""
         entries = [f"{values.format_time(end)}:{number}" for end, number in self.periods]
         refusal = [f"!{values.format_time(self.refused_at)}"] if self.refused_at else []
-        return " ".join((*entries, *refusal))
+        down = (f"?{serial}:{values.format_time(since)}" for serial, since in self.not_serving)
+        return " ".join((*entries, *refusal, *down))
 
     def with_marks(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""
@@ -68,4 +73,8 @@ def read_pace(observed: Observed) -> Pace:
             periods[end] += int(entry[2])
     refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
     refused_at = values.not_later(values.parse_time(refusal[1]), now) if refusal else None
-    return Pace(tuple(sorted(periods.items())), refused_at)
+    found = filter(None, map(_NOT_SERVING.fullmatch, entries))
+    down = tuple(
+        (int(one[1]), values.not_later(values.parse_time(one[2]), now) or now) for one in found
+    )
+    return Pace(tuple(sorted(periods.items())), refused_at, down)

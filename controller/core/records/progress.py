@@ -34,6 +34,7 @@ _FIELDS = {
     "s": values.TIME,
     "f": r"\d{1,8}",
     "o": r"\d{1,8}",
+    "h": "[0-9a-f]{3}",
     "b": r"\d{1,8}",
     "e": r"\d{1,8}",
     "x": r"\d{1,6}(?:,\d{1,8})*",
@@ -86,6 +87,7 @@ class Progress:
         oldest: VMs with a lower serial number are outdated, whatever their template is.
         before: VMs with a lower number may have a template that was only reported. A rollback leaves these alone.
         edit: Counts the edits of the fleet. Pools that were edited together have the same number.
+        steps: Identifies the steps that ``step`` refers to; empty in the first.
         failed: How many new VMs have failed.
         counted: The serial numbers of the latest of them, so that none is counted twice.
         image: The version of the image of ``target``, if its template says ``latest``.
@@ -111,6 +113,7 @@ class Progress:
     is_undone: bool = False
     before: int = 0
     edit: int = 0
+    steps: str = ""
 
     @property
     def text(self) -> str:
@@ -124,6 +127,7 @@ class Progress:
             "o": self.oldest,
             "b": self.before,
             "e": self.edit,
+            "h": self.steps,
             "x": ",".join(map(str, failures)),
             "v": self.image,
             "w": self.good_image,
@@ -189,6 +193,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         oldest=int(more.get("o", 0)),
         before=int(more.get("b", 0)),
         edit=int(more.get("e", 0)),
+        steps=more.get("h", ""),
         failed=failed,
         counted=tuple(counted),
         image=more.get("v", ""),

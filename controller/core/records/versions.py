@@ -82,8 +82,22 @@ def with_versions(observed: Observed, versions: tuple[PoolVersion, ...]) -> Obse
 
 def with_those_of_spec(fleet: Fleet, versions: Iterable[PoolVersion]) -> tuple[PoolVersion, ...]:
     """Add the templates and sizes of the spec to earlier ones."""
-    every = (*versions, *map(version_of, fleet.pools))
-    return tuple({digest_of(one): one for one in every}.values())
+    found: dict[str, PoolVersion] = {}
+    for one in (*versions, *map(version_of, fleet.pools)):
+        digest = digest_of(one)
+        found[digest] = _with_fingerprints_of(one, found.get(digest, one).template)
+    return tuple(found.values())
+
+
+def _with_fingerprints_of(version: PoolVersion, other: Template) -> PoolVersion:
+    """Keep the fingerprints that earlier versions of Evenkeel gave to another spelling of the same template."""
+    template = version.template
+    known = (other.exact_fingerprint, *other.earlier_fingerprints)
+    more = tuple(one for one in known if one and not created_from(template, one))
+    if not more:
+        return version
+    earlier = (*template.earlier_fingerprints, *more)
+    return replace(version, template=replace(template, earlier_fingerprints=earlier))
 
 
 def known_templates(fleet: Fleet, observed: Observed) -> list[Template]:
@@ -141,7 +155,9 @@ def pool_for(fleet: Fleet, observed: Observed, step: Create) -> Pool:
     pool = next(pool for pool in fleet.pools if pool.name == step.pool)
     if step.version:
         version = next(one for one in observed.versions if has_digest(one, step.version))
-        pool = replace(pool, template=version.template, sizes=version.sizes)
+        # Identities are not in the digest, so the stored ones may be those of another pool, or revoked.
+        template = replace(version.template, identity_ids=pool.template.identity_ids)
+        pool = replace(pool, template=template, sizes=version.sizes)
     if not step.image_version:
         return pool
     document = pool.template.document

@@ -8,10 +8,12 @@ from typing import TYPE_CHECKING
 from controller.core.candidates.candidate import Effect
 from controller.core.members.extensions import ExtensionState, extension_progress
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.steps import Operate
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Operate, Tag
+from controller.core.model.tags import TEMPLATE
 from controller.core.records import values
 from controller.core.records.marks import SETTLE_TIME, is_busy
+from controller.core.records.versions import CHANGING
 from controller.core.rollout import advance, in_place, members
 from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Action
@@ -57,6 +59,19 @@ def operate(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
     outcomes.add(one, replace(mark, acted_at=values.next_minute(context.now)), Stage.IN_PROGRESS)
 
 
+def after_request(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
+    """Wait until a VM serves again. Its drain is undone before that, because a hook may have made its probe fail."""
+    context, found = outcomes.context, one.member.instance
+    waits = waits_after(context, one, mark)
+    is_back = found.power_state is PowerState.RUNNING and not mark.is_in_progress(
+        found, context.now
+    )
+    if is_back and not mark.is_by_person:
+        outcomes.restore(one, mark, Stage.IN_PROGRESS, waits)
+    else:
+        outcomes.add(one, mark, Stage.IN_PROGRESS, waits)
+
+
 def waits_after(context: PlanningContext, one: Candidate, mark: Mark) -> Blocked:
     """Return what a VM waits for after its request."""
     if one.obstacle:
@@ -66,7 +81,7 @@ def waits_after(context: PlanningContext, one: Candidate, mark: Mark) -> Blocked
         until = None if is_busy(one.member.instance) else started + SETTLE_TIME
         return Blocked(
             Prevented.IN_PROGRESS,
-            f"{mark.action} was requested and may not be complete",
+            "Azure may not have finished yet",
             until=until,
         )
     until = started + progress_deadline(context.fleet)
@@ -90,16 +105,16 @@ def update(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
         outcomes.add(one, mark, stage, obstacle)
     else:
         request = in_place.next_request(context, member, wanted.template, mark.sent)
+        if request.is_first and mark.sent:
+            # The count belongs to another template. It must be gone before the VM shows the new one.
+            outcomes.add(one, replace(mark, sent=0), stage)
+            return
         step = Operate(
             member.name, Action.UPDATE, request.what, one.reason, one.why, request.operation
         )
         outcomes.draft.steps.append(step)
-        # The first request is repeated until the VM shows it, so it is not counted.
-        sent = 0 if request.is_first else mark.sent
         outcomes.add(
-            one,
-            replace(mark, sent=sent, acted_at=values.next_minute(context.now)),
-            Stage.IN_PROGRESS,
+            one, replace(mark, acted_at=values.next_minute(context.now)), Stage.IN_PROGRESS
         )
 
 
@@ -120,3 +135,19 @@ def _update_obstacle(
     ):
         return _BUSY
     return None if found.power_state is PowerState.RUNNING else _NOT_RUNNING
+
+
+def undo_refused_updates(outcomes: Outcomes) -> None:
+    """If Azure has refused the first change of a VM, nothing was changed, so the VM gets its fingerprint back."""
+    context = outcomes.context
+    refusals = (
+        advance.refused_update(context, pool) for pool in context.fleet.pools if context.marks
+    )
+    names = {one.subject for one in refusals if one and not context.marks[one.subject].sent}
+    for member in (one for one in context.by_phase.staying if one.name in names):
+        before = (member.fingerprint or "").rpartition(CHANGING)[0]
+        if before and member.name not in {
+            step.instance for step in outcomes.draft.steps if isinstance(step, Operate)
+        }:
+            why = "Azure refused its update, so it still has the earlier template"
+            outcomes.draft.steps.append(Tag(member.name, {TEMPLATE: before}, Reason.FAILED, why))

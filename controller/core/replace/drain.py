@@ -37,11 +37,15 @@ _BEGINS = "the drain begins"
 
 @dataclass(frozen=True, slots=True)
 class DrainState:
-    """What a drain, or its undoing, waits for (None: it is complete), and what this pass does for it."""
+    """What a drain, or its undoing, waits for (None: it is complete), and what this pass does for it.
+
+    ``refused`` says why a load balancer cannot take part.
+    """
 
     waits: Blocked | None = None
     step: Traffic | None = None
     calls: tuple[HookCall, ...] = ()
+    refused: str = ""
 
 
 BEGINNING = DrainState(Blocked(Prevented.DRAINING, _BEGINS))
@@ -94,7 +98,7 @@ def draining(context: PlanningContext, one: Candidate, mark: Mark) -> tuple[Mark
         )
     if pools.unread:
         return mark, DrainState(Blocked(Prevented.DRAINING, pools.unread))
-    state = _after_traffic(context, one, mark, pools)
+    state = replace(_after_traffic(context, one, mark, pools), refused=pools.refused)
     is_known = all(hook_answers.last_answer(context.memory, call) for call in state.calls)
     return replace(mark, is_provisional=False) if is_known else mark, state
 
@@ -164,7 +168,13 @@ def _by_hooks(
 
 def restoring(context: PlanningContext, member: Member, reason: Reason) -> DrainState:
     """Return how far a VM is back in service. Its hooks come first, so that it gets no connections before it is ready."""
-    hooks = context.fleet.drain.hooks if context.fleet.drain else ()
+    # The edit that ends the drain may have removed its hooks from the spec.
+    called = (
+        one.call.hook
+        for one in context.memory.hook_answers
+        if one.call.member == member.name and one.result is not HookResult.UNDEFINED
+    )
+    hooks = dict.fromkeys((*(context.fleet.drain.hooks if context.fleet.drain else ()), *called))
     calls = tuple(
         _call(context, member, hook, HookPhase.CANCEL, f"{member.name}-cancel") for hook in hooks
     )

@@ -84,7 +84,8 @@ class Floor:
         found = replace(self._availability, desired=self._least(work)).blocker(member)
         if found is None and self._voters:
             # A voter that is drained or restarted stays a member of the group.
-            stays = work.mark.action is not Action.REPLACE or self._context.fleet.drain is not None
+            is_drained = self._context.fleet.drain is not None and self._voters.desired > 1
+            stays = work.mark.action is not Action.REPLACE or is_drained
             size = max(self._voters.desired, self._voters.left * stays)
             found = replace(self._voters, changing="", desired=size).blocker(member)
         if found is None or work.mark.action is Action.REPLACE:
@@ -113,7 +114,7 @@ class Floor:
         other = topology.name(min(busy - {own}))
         return Blocked(
             Prevented.OTHER_ZONE,
-            f"VMs in {other} are being changed, and only one {topology.noun} is at a time",
+            f"VMs in {other} are being changed; one {topology.noun} is changed at a time",
         )
 
     def take(self, work: Work, *, begins: bool = True) -> None:
@@ -203,7 +204,10 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
         return True
     found, now = member.instance, context.now
     is_young = found.created_at is None or now - found.created_at < _YOUNG
-    is_successor = found.tags.get(REPLACES) in context.replacing
+    is_young = is_young and not (candidate and candidate.reason is Reason.DRIFTED)
+    is_successor = found.tags.get(REPLACES) in context.replacing and not (
+        candidate and candidate.reason is Reason.DRIFTED
+    )
     if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
         return False
     is_settled = classify(found, now) not in {

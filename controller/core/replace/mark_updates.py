@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.candidates import operations, rebalance
+from controller.core.candidates import operations
 from controller.core.candidates.candidate import Candidate, Effect, present_marks
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
@@ -14,8 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Operate
 from controller.core.records import values
 from controller.core.records.marks import Mark, format_marks, key_of, read_marks, without_traffic
-from controller.core.records.pace import read_pace
-from controller.core.replace import drain, marking
+from controller.core.replace import actions, drain, marking, times
 from controller.core.safety.disruption_blockers import LASTING
 from controller.spec.values import Action
 
@@ -51,6 +49,13 @@ def update_marks(outcomes: Outcomes) -> None:
         ]
         return
     _end_others(outcomes)
+    actions.undo_refused_updates(outcomes)
+    if any(one.stage is Stage.RESTORING and not one.needs_person for one in draft.disruptions):
+        # A surplus VM is kept only until that VM is back.
+        draft.blocked = [
+            replace(one, optional=True) if one.reason is Prevented.AVAILABILITY else one
+            for one in draft.blocked
+        ]
     text = format_marks(_all_marks(outcomes))
     draft.leaving = None if text == values.read(context.observed, tags.LEAVING) else text
     requested = {
@@ -60,7 +65,7 @@ def update_marks(outcomes: Outcomes) -> None:
     }
     records = {
         tags.OPERATIONS: operations.new_tag_value(context, requested),
-        tags.DISRUPTIONS: _pace(context, sum(one.is_scheduled for one in new)),
+        tags.DISRUPTIONS: times.new_tag_value(context, sum(one.is_scheduled for one in new)),
     }
     draft.records = {
         name: text for name, text in records.items() if text != values.read(context.observed, name)
@@ -142,7 +147,10 @@ def _end_others(outcomes: Outcomes) -> None:
         mark = present_marks(context).get(member.name)
         if mark is None and member.name in lost:
             mark = Mark(key_of(member), Reason.DRAIN_ENDED, restoring=True)
-        if mark and member.name not in outcomes.marks and member.name not in deleted:
+        if mark and mark.reason is Reason.ASKED and member.name not in context.pools:
+            # Its pool may only be lost in a merge.
+            outcomes.marks.setdefault(member.name, mark)
+        elif mark and member.name not in outcomes.marks and member.name not in deleted:
             _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), mark)
 
 
@@ -175,14 +183,3 @@ def _all_marks(outcomes: Outcomes) -> list[Mark]:
         elif name in keys:
             found[keys[name]] = None
     return [mark for mark in found.values() if mark]
-
-
-def _pace(context: PlanningContext, marked: int) -> str:
-    pace, wanted = read_pace(context.observed), context.fleet.rebalance
-    if marked and context.fleet.update.per_hour is not None:
-        pace = pace.with_marks(marked, context.now)
-    if rebalance.is_refused(context):
-        return replace(pace, refused_at=values.next_minute(context.now)).text
-    cooldown = timedelta(minutes=wanted.cooldown_minutes if wanted else 0)
-    is_over = pace.refused_at is not None and pace.refused_at + cooldown <= context.now
-    return replace(pace, refused_at=None).text if is_over else pace.text

@@ -105,7 +105,11 @@ def select(context: PlanningContext) -> Selection:
     for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
         one, mark = candidates[member.name], marks.get(member.name)
         work = Work(one, mark) if mark and one.has_begun(mark) else None
-        if obstacle := places.take(one, work):
+        obstacle = places.take(one, work)
+        if obstacle and work and places.take_substitute(one):
+            # It keeps its mark, or a scale-in would delete it or its substitute now.
+            found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))
+        elif obstacle:
             found.pending.append((one, obstacle))
         elif work:
             found.active.append(work)
@@ -192,14 +196,23 @@ class _Places:
             obstacle = self._begin(one, pool)
         if obstacle is None and not is_free:
             self._left.subtract((pool, None))
-            self._surplus[pool] -= one.reason in REPLACEMENTS and one.action is not Action.UPDATE
+            if work:
+                self.take_substitute(one)
         return obstacle
+
+    def take_substitute(self, one: Candidate) -> bool:
+        """Count a surplus VM of the pool as the substitute of a marked one, and return whether there is one."""
+        pool = self._context.pools[one.member.name].name
+        has_one = self._surplus[pool] > 0 and needs_substitute(
+            self._context, one.reason, one.action
+        )
+        self._surplus[pool] -= has_one
+        return has_one
 
     def _in_budget(self, one: Candidate, pool: str, work: Work | None) -> Blocked | None:
         if work and self._context.observed.locks is None:
             return None
-        # If its substitute exists, the VM keeps its mark: otherwise a scale-in would delete one of them now.
-        if one.effect is Effect.HALTS and self._surplus[pool] <= 0:
+        if one.effect is Effect.HALTS:
             return one.obstacle
         return _FULL if min(self._left[pool], self._left[None]) <= 0 else None
 
@@ -217,7 +230,8 @@ class _Places:
         length = full_length(context, one.member, one.action) - (
             len(before.text) + 1 if before else 0
         )
-        if length > self._characters:
+        # The parts of the tag have some room to spare, so that one VM can always begin.
+        if length > self._characters and self._left[None] < fleet_budget(context.fleet).total:
             return _NO_ROOM
         if limited := self._per_hour(one):
             return limited

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.disruptions import Disruption, Stage
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.replace import drain
 
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from controller.core.candidates.candidate import Candidate
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.reasons import Blocked
     from controller.core.records.marks import Mark
     from controller.core.replace.drain import DrainState
 
@@ -61,6 +60,11 @@ class Outcomes:
         """Add the requests and the hook calls of a drain to the plan."""
         self.draft.steps += filter(None, [state.step])
         self.draft.hook_calls += state.calls
+        refusal = Blocked(
+            Prevented.REFUSED, f"new connections are not stopped: {state.refused}", optional=True
+        )
+        if state.refused and refusal not in self.draft.blocked:
+            self.draft.blocked.append(refusal)
 
     def restore(self, one: Candidate, mark: Mark, stage: Stage, waits: Blocked | None) -> None:
         """Keep a VM in service, or put it back. Afterwards it is in ``stage``."""

@@ -10,15 +10,20 @@ from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING
 
+from controller.core.candidates import rebalance
 from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
 from controller.core.model.serials import member_name
 from controller.core.model.steps import Create, Delete, Victim
 from controller.core.model.tags import REPLACES
+from controller.core.records.progress import State
+from controller.core.records.versions import digest_of
+from controller.core.rollout import advance
+from controller.core.rollout.members import good_version
 from controller.spec.values import Action
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Collection, Iterator, Mapping
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.disruptions import Disruption
@@ -27,18 +32,31 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 
-_NEVER = frozenset({Prevented.NEEDS_REPLACEMENT, Prevented.SWITCHED_OFF, Prevented.MAX_DELETE})
+_NEVER = frozenset(
+    {
+        Prevented.NEEDS_REPLACEMENT,
+        Prevented.SWITCHED_OFF,
+        Prevented.MAX_DELETE,
+        Prevented.DATA_DISKS,
+        Prevented.TEMPLATE_UNKNOWN,
+    }
+)
 
 
-def plan_remaining(context: PlanningContext, plan: Plan) -> Plan | None:
-    """Return a plan whose steps are the remaining replacements; None if there are none. It must not be executed."""
-    found = _replaced(context, plan)
+def plan_remaining(
+    context: PlanningContext, plan: Plan, forecast: Collection[str] = ()
+) -> Plan | None:
+    """Return a plan whose steps are the remaining replacements; None if there are none. It must not be executed.
+
+    ``forecast`` are the VMs of earlier such plans, which are not replaced again.
+    """
+    found = _replaced(context, plan, forecast)
     if not found:
         return None
     reasons = {name: one.reason for name, one in found.items()}
     serials = count(plan.reservation.next)
     creates = [
-        _create(member_name(context.fleet.name, next(serials)), pool, old, reasons[old.name])
+        _create(member_name(context.fleet.name, next(serials)), context, old, reasons[old.name])
         for pool in context.fleet.pools
         for old in _needing_successor(context, pool, reasons)
     ]
@@ -50,19 +68,26 @@ def plan_remaining(context: PlanningContext, plan: Plan) -> Plan | None:
     return replace(plan, steps=(*creates, *deletes), reservation=reservation)
 
 
-def _replaced(context: PlanningContext, plan: Plan) -> dict[str, Disruption]:
+def _replaced(
+    context: PlanningContext, plan: Plan, forecast: Collection[str]
+) -> dict[str, Disruption]:
     """Return the VMs that are replaced, by name, without those that must not be deleted."""
     return {
         one.instance: one
         for one in plan.disruptions
-        if is_replaced(one) and context.blockers.may_delete(one.instance)
+        if is_replaced(one)
+        and context.blockers.may_delete(one.instance)
+        and one.instance not in forecast
     }
 
 
 def is_replaced(one: Disruption) -> bool:
     """Whether a VM will certainly be replaced, unless it recovers or is protected."""
     is_never = one.waits is not None and one.waits.reason in _NEVER
-    is_certain = one.is_outstanding or one.reason is Reason.EXPIRED
+    # Whether rebalancing finds a place for the next VM is unknown.
+    is_certain = (
+        one.is_outstanding and one.reason not in rebalance.REASONS
+    ) or one.reason is Reason.EXPIRED
     return (
         one.action is Action.REPLACE and one.reason in REPLACEMENTS and is_certain and not is_never
     )
@@ -79,15 +104,23 @@ def _needing_successor(
     yield from sorted(old, key=lambda one: one.name in succeeded)[:lacking]
 
 
-def _create(name: str, pool: Pool, old: Member, reason: Reason) -> Create:
+def _create(name: str, context: PlanningContext, old: Member, reason: Reason) -> Create:
+    pool = context.pools[old.name]
+    progress = advance.advance(context).get(pool.name)
+    earlier = (
+        good_version(context, progress)
+        if progress and progress.state is State.ROLLED_BACK
+        else None
+    )
     return Create(
         instance=name,
         pool=pool.name,
         zone=old.instance.zone,
         fault_domain=old.instance.fault_domain,
-        size=pool.sizes[0].name,
+        size=(earlier or pool).sizes[0].name,
         priority=old.instance.priority if pool.spot else Priority.REGULAR,
         reason=reason,
         why="its place and size can change until it is created",
         replaces=old.name,
+        version=digest_of(earlier) if earlier else "",
     )

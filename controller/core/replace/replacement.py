@@ -96,9 +96,7 @@ class _Advancer:
         elif mark.action is Action.UPDATE:
             actions.update(outcomes, one, mark)
         elif mark.acted_at is not None:
-            outcomes.add(
-                one, mark, Stage.IN_PROGRESS, actions.waits_after(self._context, one, mark)
-            )
+            actions.after_request(outcomes, one, mark)
         elif obstacle := self._obstacle(work):
             if mark.has_no_traffic:
                 self._floor.take(work, begins=False)
@@ -153,14 +151,16 @@ class _Advancer:
 
     def _take(self, work: Work) -> None:
         if work.mark.action is not Action.START:
-            self._floor.take(work)
+            self._floor.take(work, begins=not marking.is_overdue(self._context, work.mark))
         if work.mark.action is Action.REPLACE:
             self._left[self._context.pools[work.member.name].name] -= 1
             self._leaving.add(work.member.name)
 
     def _drain_and_act(self, work: Work) -> None:
         context, one, mark, outcomes = self._context, work.candidate, work.mark, self._outcomes
-        is_drained = mark.action is Action.DRAIN or drain.is_needed(context, one.member)
+        is_drained = mark.action is Action.DRAIN or (
+            mark.action is not Action.START and drain.is_needed(context, one.member)
+        )
         if is_drained and mark.drained_at is None:
             outcomes.add(one, mark.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits)
             return

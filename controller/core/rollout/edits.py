@@ -12,7 +12,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
 from controller.core.records import versions
 from controller.core.records.progress import Pause, Progress, State, key_of_pool, read_progress
-from controller.core.rollout import members
+from controller.core.rollout import in_place, members
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -38,7 +38,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     key, version = key_of_pool(pool.name), versions.version_of(pool)
     before = known.get(key) or _of_former_name(context, pool, known)
     if before is None:
-        return _first_contact(context, pool)
+        idle = Progress(key, versions.digest_of(version), State.IDLE)
+        return idle if known else _with_proven(context, pool, idle)
     if versions.has_digest(version, before.target):
         return before
     started = _started(context, pool, before, next_edit(known))
@@ -58,11 +59,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     return started
 
 
-def _first_contact(context: PlanningContext, pool: Pool) -> Progress:
-    """Return the progress of a pool without a record. If it was lost after a rollback, VMs still show the proven template."""
-    idle = Progress(
-        key_of_pool(pool.name), versions.digest_of(versions.version_of(pool)), State.IDLE
-    )
+def _with_proven(context: PlanningContext, pool: Pool, idle: Progress) -> Progress:
+    """If the record was lost after a rollback, the VMs still show which template is proven."""
     serving = _serving_by_version(context, pool, idle)
     most = max(serving, key=serving.__getitem__, default="")
     return replace(idle, good=most) if serving[most] and not serving[idle.target] else idle
@@ -101,7 +99,11 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         good=good,
         first=before.first if continues else following,
         oldest=before.oldest if is_restarting else 0,
-        image=before.image if same_template else "",
+        image=before.image
+        if previous
+        and in_place.needs_no_new_vm(previous.template, pool.template)
+        and before.state is not State.ROLLED_BACK
+        else "",
         good_image=good_image,
         is_new=not is_proven,
         before=older_below(context, pool, before),
@@ -149,8 +151,18 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
 def _of_former_name(
     context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
 ) -> Progress | None:
-    """Return the progress of a renamed pool, whose VMs have a tag with its former name."""
+    """Return the progress of a renamed pool, whose VMs have a tag with its former name.
+
+    With another template, it may be a new pool that got the VMs of a removed one only because of their size.
+    """
     names = Counter(one.pool or "" for one in members.staying(context, pool))
     former = (known.get(key_of_pool(name)) for name, _ in names.most_common())
-    found = next((one for one in former if one is not None), None)
+    found = next(
+        (
+            one
+            for one in former
+            if one and versions.has_digest(versions.version_of(pool), one.target)
+        ),
+        None,
+    )
     return replace(found, key=key_of_pool(pool.name)) if found else None

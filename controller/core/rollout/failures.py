@@ -14,8 +14,8 @@ from controller.core.model.phase import (
     depends_on_unknown_power,
     is_being_stopped,
 )
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import REPLACES
 from controller.core.records import versions
 from controller.core.records.progress import MAX_COUNTED, Pause, State
 from controller.core.rollout import members, outage
@@ -66,7 +66,7 @@ def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping
         return {}
     suspect = outage.failing_domains(context)
     return {
-        one.name: _fails_at(context, progress, one)
+        one.name: _fails_at(context, one)
         for one in members.updated(context, pool, progress)
         if context.health[one.name] is not Answer.YES
         and classify(one.instance, context.now) is not Phase.CREATING
@@ -87,18 +87,17 @@ def is_excused(context: PlanningContext, member: Member) -> bool:
     return bool(is_restarted or is_unseen or is_off)
 
 
-def _fails_at(context: PlanningContext, progress: Progress, member: Member) -> datetime:
+def _fails_at(context: PlanningContext, member: Member) -> datetime:
     deadline = progress_deadline(context.fleet)
     grace = min(deadline, grace_period(context.fleet))
     started = min(member.instance.created_at or context.since(member), context.now)
     after_outage = (
         outage.last_seen(context, member, f"pool {context.pools[member.name].name}") or started
     ) + grace
-    # If the VM that it replaces is still waiting for it, it has never served. A new process can see that, too.
-    waiting = context.marks.get(member.instance.tags.get(REPLACES, ""))
-    never_served = waiting and not waiting.has_no_traffic and progress.serving_since is None
-    since = started if never_served else context.since(member)
-    return max(started + deadline, since + grace, after_outage)
+    mark = context.marks.get(member.name)
+    if mark is not None and mark.reason is Reason.FAILED:
+        return context.now
+    return max(started + deadline, context.since(member) + grace, after_outage)
 
 
 def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:

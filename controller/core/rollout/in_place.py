@@ -72,6 +72,11 @@ def _templates_of(context: PlanningContext, member: Member) -> list[Template]:
     return [] if None in found else [one for one in found if one]
 
 
+def needs_no_new_vm(before: Template, after: Template) -> bool:
+    """Whether running VMs can take over an edit of their template."""
+    return _fixed(before) == _fixed(after)
+
+
 def _fixed(template: Template) -> tuple[object, ...]:
     """Return the parts of a template that only a new VM can get.
 

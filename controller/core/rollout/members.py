@@ -23,10 +23,9 @@ def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) ->
 
     The template of an adopted VM, and one from a newer version of Evenkeel, are unknown and count as current.
     """
-    if member.adopted or member.fingerprint is None:
-        return False
-    if oldest > 0 and (serial_of(member.name) or 0) < oldest:
-        return True
+    is_old = oldest > 0 and (serial_of(member.name) or 0) < oldest
+    if member.adopted or member.fingerprint is None or is_old:
+        return is_old and not member.adopted
     size, template = member.instance.size.lower(), version.template
     if not any(one.name.lower() == size for one in version.sizes):
         return True

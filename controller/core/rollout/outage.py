@@ -36,10 +36,20 @@ def failing_domains(context: PlanningContext) -> frozenset[str]:
     return frozenset(failing) - context.fleet.placement.excluded if len(every) > 1 else frozenset()
 
 
+@once_per_context
 def suspect_domain(context: PlanningContext) -> str | None:
-    """Return the domain that fails while the others do not; None if there is none."""
-    failing = failing_domains(context)
-    return next(iter(failing)) if len(failing) == 1 else None
+    """Return the domain that fails while VMs with the same template serve in the others; None if there is none."""
+    failing, domain_of = failing_domains(context), context.topology.domain_of
+    if len(failing) != 1:
+        return None
+    # Otherwise a rollout that repairs a broken template zone by zone would make the last zone suspect.
+    serving = {
+        one.fingerprint
+        for one in context.by_phase.staying
+        if context.health[one.name] is Answer.YES and domain_of(one) not in failing
+    }
+    is_zone = any(one.fingerprint in serving for one in _down(context) if domain_of(one) in failing)
+    return next(iter(failing)) if is_zone else None
 
 
 def suspect_words(context: PlanningContext, domain: str) -> str:

@@ -10,6 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import Source
+from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import suspension, windows
 from controller.core.records import versions
@@ -29,11 +30,20 @@ def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str
     """Return what new VMs are created from, by pool name. ``leaving`` are VMs that are being replaced."""
     progress = advance.advance(context)
     pools = (pool for pool in context.fleet.pools if pool.name in progress)
-    outdated = frozenset(one.name for one in advance.all_outdated(context))
     return {
-        pool.name: replace(_source(context, pool, progress[pool.name], leaving), outdated=outdated)
+        pool.name: replace(
+            _source(context, pool, progress[pool.name], leaving),
+            proven=_proven(context, pool, progress[pool.name]),
+        )
         for pool in pools
     }
+
+
+def _proven(context: PlanningContext, pool: Pool, progress: Progress) -> frozenset[str]:
+    if not progress.is_new or steps.present_step(context.fleet, progress) is None:
+        return frozenset()
+    old = members.outdated(context, pool, progress)
+    return frozenset(one.name for one in old if context.health[one.name] is Answer.YES)
 
 
 def _source(
@@ -56,7 +66,9 @@ def _source(
         allowed=allowed,
         earlier=good,
         earlier_image_version=existing_version(context, good.template, progress.good_image),
-        is_rollback=is_rollback,
+        prefers_earlier=is_rollback
+        or progress.has_failed
+        or progress.step < len(context.fleet.update.steps),
     )
 
 
@@ -72,7 +84,7 @@ def _allowed(
     if progress.has_failed:
         return 0
     # An empty pool is filled with the new template, or nearly all VMs would have to be replaced at once.
-    if not members.outdated(context, pool, progress):
+    if not members.outdated(context, pool, progress) and not progress.pause:
         return None
     new = sum(one.name not in leaving for one in members.updated(context, pool, progress))
     room = max(

@@ -5,6 +5,7 @@ After the steps of the spec comes one for all remaining VMs, with the bake time 
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from controller.core.records import hook_answers, values, versions
 from controller.core.records.progress import State
 from controller.core.rollout import in_place, members
 from controller.core.safety import disruption_blockers, limits
+from controller.core.scale import scaling
 from controller.spec.values import Action, Share, UpdateStep
 
 if TYPE_CHECKING:
@@ -30,6 +32,17 @@ if TYPE_CHECKING:
 _ALL = Share(100, is_percentage=True)
 AFTER_THE_OTHERS = Blocked(
     Prevented.ROLLOUT_STEP, "it did not serve before, so it is updated when the others have been"
+)
+_NO_ROOM = frozenset(
+    {
+        Prevented.QUOTA,
+        Prevented.NO_CAPACITY,
+        Prevented.PROBING,
+        Prevented.SPREAD,
+        Prevented.SUBNET_FULL,
+        Prevented.DOMAIN_CAP,
+        Prevented.SET_LIMIT,
+    }
 )
 _SPOT_TOLERANCE = 10
 """One in ten Spot VMs may be missing when a bake time starts, or a large pool would never have all at once."""
@@ -58,8 +71,24 @@ def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
     old = len(members.outdated(context, pool, progress))
     others = _unknown(context, pool, progress) + count_off(context, pool, progress)
-    kept = pool.replicas - others - allowed(context.fleet, pool, progress)
+    kept = _reachable(context, pool) - others - allowed(context.fleet, pool, progress)
     return max(0, old - max(0, kept))
+
+
+def _reachable(context: PlanningContext, pool: Pool) -> int:
+    """Return how many VMs a pool can have: its replicas, without those for which Azure has no quota or capacity."""
+
+    def count() -> int:
+        present = len(members.staying(context, pool)) + len(
+            context.members_of(pool, context.by_phase.deleting)
+        )
+        if present >= pool.replicas:
+            return pool.replicas
+        changes = scaling.scale(context, context.by_phase.staying)
+        blocked = (one for change in changes if change.pool is pool for one in change.blocked)
+        return max(present, pool.replicas - sum(one.reason in _NO_ROOM for one in blocked))
+
+    return context.cached((_reachable, pool.name), count)
 
 
 def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
@@ -128,7 +157,7 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     old = len(members.outdated(context, pool, progress))
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
         return progress
-    return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False)
+    return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False, steps="")
 
 
 def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:
@@ -147,7 +176,7 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
         + _unknown(context, pool, progress)
         + count_off(context, pool, progress)
     )
-    return max(1, min(allowed(context.fleet, pool, progress), pool.replicas - others))
+    return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
 
 
 def _skip_proven(
@@ -174,7 +203,7 @@ def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: in
         return replace(progress, serving_since=None)
     if since is None and new < needed - (needed // _SPOT_TOLERANCE if pool.spot else 0):
         return progress
-    since = values.not_later(since, context.now) or context.now.replace(second=0, microsecond=0)
+    since = values.not_later(since, context.now) or values.next_minute(context.now)
     progress = replace(progress, serving_since=since)
     end, gate = baked_at(context.fleet, progress), gate_call(context, pool, progress)
     answer = hook_answers.last_answer(context.memory, gate) if gate else None
@@ -201,7 +230,31 @@ def next_step(fleet: Fleet, pool: Pool, progress: Progress) -> Progress:
     was_all = allowed(fleet, pool, progress) >= pool.replicas
     following = progress.step + 1
     following += was_all and following == len(fleet.update.steps)
-    return replace(progress, step=following, serving_since=None)
+    return replace(progress, step=following, serving_since=None, steps=_digest(fleet))
+
+
+def _digest(fleet: Fleet) -> str:
+    shares = [(step.members.number, step.members.is_percentage) for step in fleet.update.steps]
+    return hashlib.sha256(repr(shares).encode()).hexdigest()[:3]
+
+
+def after_edit_of_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """If the steps were edited, continue with the first that allows the VMs which are up to date, so that no gate is left out."""
+    fleet = context.fleet
+    if progress.state is not State.ROLLING:
+        return progress
+    if not progress.is_new and progress.good == progress.target and not progress.oldest:
+        # An edit that was undone has no steps, however many the spec has now.
+        return replace(progress, step=len(fleet.update.steps) + 1)
+    if progress.steps in {"", _digest(fleet)}:
+        return progress
+    new, last = len(members.updated(context, pool, progress)), len(fleet.update.steps)
+    fitting = (
+        number
+        for number in range(last)
+        if allowed(fleet, pool, replace(progress, step=number)) >= new
+    )
+    return replace(progress, step=next(fitting, last), serving_since=None, steps=_digest(fleet))
 
 
 def baked_at(fleet: Fleet, progress: Progress) -> datetime | None:

@@ -23,7 +23,7 @@ from controller.core.safety import limits, network_preflight
 from controller.core.safety.availability import count_serving
 from controller.core.safety.creation_stop import creation_stop
 from controller.core.safety.quorum import voting_group
-from controller.core.scale import early_deletion, substitutes, victims
+from controller.core.scale import early_deletion, last_proven, substitutes, victims
 from controller.core.scale.victim_order import VictimSelection
 from controller.spec.values import WhenUnsatisfiable
 
@@ -265,6 +265,7 @@ def _guards(
     present = (*staying, *replaced)
     guards: tuple[DeletionGuard, ...] = (
         *substitutes.guards(context, staying),
+        *last_proven.guards(context),
         count_serving(context, present, missing),
     )
     if context.fleet.quorum is None:

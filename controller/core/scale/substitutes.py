@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.reasons import Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.protection.deletion_blockers import DeletionBlocker
-from controller.core.safety.disruption_blockers import is_off_on_purpose, protection, switched_off
-from controller.spec.values import Action
+from controller.core.safety.disruption_blockers import is_off_on_purpose
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -60,14 +59,7 @@ def _kept(
     words = f"the surplus VM is {substitutes[0]}, a substitute; to delete this one instead, name it in scaleIn.remove"
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)
     named = {name.lower() for name in context.fleet.scale_in.remove}
-    outdated = context.sources[pool.name].outdated if pool.name in context.sources else ()
     for one in members:
-        is_rolled_out = one.name in outdated
-        if one.name in substitutes:
-            is_free = not is_off_on_purpose(context, one)
-        else:
-            is_free = is_rolled_out and not (
-                switched_off(context, one) or protection(context, one, Action.REPLACE)
-            )
+        is_free = one.name in substitutes and not is_off_on_purpose(context, one)
         if not is_free and one.name.lower() not in named:
             yield one.name, blocker

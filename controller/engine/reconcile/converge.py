@@ -13,7 +13,9 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.reasons import Prevented
+from controller.core.records.hook_answers import last_answer
 from controller.core.report.disruption_notes import PROGRESS_DEADLINE
 from controller.core.report.spec_match import will_change
 from controller.engine.reconcile.other_fleets import fleets_of_command
@@ -180,11 +182,13 @@ class _Progress:
         """Whether a fleet without progress needs a person."""
         if plan.steps:
             return self._is_idle(report)
-        if plan.obstacles:
-            return self._is_blocked(report, plan, deadline)
         ends = [end for end in plan.continues_at if end > report.ended_at]
         if _waits_for_window(plan, deadline):
             return True
+        if _waits_for_gate(report, plan) or (_any_before(ends, deadline) and will_change(plan)):
+            return False
+        if plan.obstacles:
+            return self._is_blocked(report, plan, deadline)
         if _any_before(ends, deadline) or (ends and will_change(plan)):
             # A rollout observes its new VMs or is suspended until then, or an unhealthy VM gets time to recover.
             return False
@@ -219,6 +223,14 @@ def _wait_seconds(report: PassReport) -> int:
         return SETTLED_SECONDS
     in_progress = (report.changed or report.in_flight) and report.verdict is not Verdict.THROTTLED
     return min(report.next_pass_seconds, POLL_SECONDS) if in_progress else report.next_pass_seconds
+
+
+def _waits_for_gate(report: PassReport, plan: Plan) -> bool:
+    """Whether a gate has asked to be called again."""
+    answers = (
+        last_answer(report.memory, call) for call in plan.hook_calls if call.phase is HookPhase.GATE
+    )
+    return any(one and one.result in {HookResult.PENDING, HookResult.DONE} for one in answers)
 
 
 def _waits_for_window(plan: Plan, deadline: datetime) -> bool:

@@ -46,7 +46,7 @@ from controller.engine.reconcile.scale_set_writes import (
 )
 from controller.spec.values import DeletionMode
 from providers.base import TagChange
-from providers.errors import ProviderError
+from providers.errors import Forbidden, ProviderError, Rejected
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory
@@ -80,7 +80,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await change_tags(work, progress)
     work, progress = await update_in_place(work, progress)
     progress = await change_traffic(work, progress)
-    progress = await operate_members(work, progress)
+    work, progress = await operate_members(work, progress)
     progress = await delete_members(work, progress)
     progress = await create_members(work, progress)
     progress = await delete_set(work, progress)
@@ -105,11 +105,25 @@ async def change_tags(work: ExecutionContext, progress: Progress) -> Progress:
             progress = progress.stopped_with(refused(Verb.TAG, step.instance, error))
         except ProviderError as error:
             progress = progress.with_failure(refused(Verb.TAG, step.instance, error))
+            progress = (
+                _tried(work, progress, step)
+                if isinstance(error, Rejected | Forbidden)
+                else progress
+            )
         else:
-            progress = progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why))
-            if step.reason is Reason.DRIFTED:
-                memory = memory_updates.after_tagging(
-                    progress.memory, work.fleet, step.instance, work.clock.now
-                )
-                progress = replace(progress, memory=memory)
+            progress = _tried(
+                work, progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why)), step
+            )
     return progress
+
+
+def _tried(work: ExecutionContext, progress: Progress, step: Tag) -> Progress:
+    """Remember that a VM got the tags of the spec, or that Azure does not allow them."""
+    if step.reason is not Reason.DRIFTED:
+        return progress
+    return replace(
+        progress,
+        memory=memory_updates.after_tagging(
+            progress.memory, work.fleet, step.instance, work.clock.now
+        ),
+    )

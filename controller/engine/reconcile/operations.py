@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.observed import FailedRequest
 from controller.core.model.tags import LEAVING
-from controller.core.records import marks, memory_updates, values
+from controller.core.records import failed_requests, marks, memory_updates, values
 from controller.core.records.versions import known_templates
 from controller.core.safety.network_preflight import backend_pools_in
 from controller.engine.reconcile.outcome import (
@@ -57,11 +57,16 @@ async def update_in_place(
     return replace(work, plan=replace(work.plan, leaving=leaving)), progress
 
 
-async def operate_members(work: ExecutionContext, progress: Progress) -> Progress:
-    """Record the restarts and other operations of the plan on the scale set, then send them."""
+async def operate_members(
+    work: ExecutionContext, progress: Progress
+) -> tuple[ExecutionContext, Progress]:
+    """Record the restarts and other operations of the plan on the scale set, then send them.
+
+    The returned plan takes back the record of those that certainly were not carried out.
+    """
     steps = [one for one in work.plan.operations if one.action is not Action.UPDATE]
     if not steps:
-        return progress
+        return work, progress
     progress = await write_settled(work, progress)
     written = values.joined(progress.scale_set.tags, LEAVING) if progress.scale_set else None
     is_recorded = work.plan.leaving in {None, written}
@@ -79,7 +84,11 @@ async def operate_members(work: ExecutionContext, progress: Progress) -> Progres
                 else progress
             )
             progress = noted.with_outcomes(not_sent(Verb.OPERATE, step.instance, _NOT_RECORDED))
-    return progress
+    if not is_recorded:
+        return work, progress
+    return replace(
+        work, plan=failed_requests.without_failed(work.plan, work.observed, progress.memory)
+    ), progress
 
 
 async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Progress:

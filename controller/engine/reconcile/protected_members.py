@@ -57,8 +57,9 @@ def _candidates(fleet: Fleet, planned: Plan) -> frozenset[str]:
     begun = (
         one.instance
         for one in planned.disruptions
-        if one.action is Action.REPLACE and planned.leaving is not None
-        if one.stage is Stage.DRAINING
+        if one.action in {Action.REPLACE, Action.REIMAGE} and planned.leaving is not None
+        if one.action is Action.REIMAGE
+        or one.stage is Stage.DRAINING
         or (one.stage is Stage.MARKED and one.instance not in planned.replacing)
     )
     return frozenset((*planned.victims[:MAX_DELETE_BATCH], *delete_batch(fleet, planned), *begun))

@@ -1,0 +1,67 @@
+"""Updates the times in the tag ``evenkeel-disruptions``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.candidates import rebalance
+from controller.core.model.phase import UNHEALTHY_PHASES, Phase, classify
+from controller.core.model.serials import serial_of
+from controller.core.records import values
+from controller.core.records.pace import MAX_NOT_SERVING, read_pace
+from controller.core.records.progress import State
+from controller.core.rollout import advance
+from controller.core.safety.disruption_blockers import is_off_on_purpose
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+
+
+def new_tag_value(context: PlanningContext, marked: int) -> str:
+    """Return the value of the tag after a plan has marked this many VMs on schedule."""
+    pace, wanted = read_pace(context.observed), context.fleet.rebalance
+    pace = replace(pace, not_serving=_not_serving(context, dict(pace.not_serving)))
+    if marked and context.fleet.update.per_hour is not None:
+        pace = pace.with_marks(marked, context.now)
+    if rebalance.is_refused(context):
+        return replace(pace, refused_at=values.next_minute(context.now)).text
+    cooldown = timedelta(minutes=wanted.cooldown_minutes if wanted else 0)
+    is_over = pace.refused_at is not None and pace.refused_at + cooldown <= context.now
+    return replace(pace, refused_at=None).text if is_over else pace.text
+
+
+def _not_serving(
+    context: PlanningContext, stored: Mapping[int, datetime]
+) -> tuple[tuple[int, datetime], ...]:
+    """Return since when VMs have not served, as far as the next process may need that."""
+    is_needed = (
+        context.fleet.repair
+        or context.marks
+        or any(one.state is State.ROLLING for _, one in advance.running(context))
+    )
+    is_added = is_needed and context.memory.is_first_pass
+    if not (is_added or (is_needed and stored)):
+        return ()
+    down = {*UNHEALTHY_PHASES, Phase.STOPPED}
+    serials = (
+        serial_of(one.name) or 0
+        for one in context.by_phase.staying
+        if classify(one.instance, context.now) in down
+        and not one.adopted
+        and not is_off_on_purpose(context, one)
+        # After a request, the time starts again.
+        if not (
+            one.name in context.marks
+            and context.marks[one.name].is_in_progress(one.instance, context.now)
+        )
+    )
+    now = values.next_minute(context.now)
+    found = (
+        (serial, stored.get(serial, now)) for serial in serials if is_added or serial in stored
+    )
+    return tuple(sorted(found, key=lambda one: one[::-1])[:MAX_NOT_SERVING])
