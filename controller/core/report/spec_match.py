@@ -263,7 +263,8 @@ def is_changing(plan: Plan) -> bool:
 def _is_moving(plan: Plan) -> bool:
     steps = any(not isinstance(one, Sweep) for one in plan.steps)
     in_progress = plan.creating or plan.deleting or plan.installing or plan.scale_set_deleting
-    return bool(steps or in_progress or plan.leaving is not None)
+    # A plan that only drops the marks of finished work changes no VM.
+    return bool(steps or in_progress or (plan.leaving is not None and plan.disruptions))
 
 
 def will_change(plan: Plan) -> bool:

@@ -195,7 +195,8 @@ def _skip_proven(
 
 
 def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: int) -> Progress:
-    if present_step(context.fleet, progress) is None:
+    step = present_step(context.fleet, progress)
+    if step is None:
         return progress
     needed, since = _needed(context, pool, progress), progress.serving_since
     # If most of these VMs were lost, the others have not been tried long enough.
@@ -203,7 +204,9 @@ def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: in
         return replace(progress, serving_since=None)
     if since is None and new < needed - (needed // _SPOT_TOLERANCE if pool.spot else 0):
         return progress
-    since = values.not_later(since, context.now) or values.next_minute(context.now)
+    # The tag stores minutes, and a bake time must not be cut short.
+    start = values.next_minute(context.now) if step.bake_minutes else context.now
+    since = values.not_later(since, context.now) or start.replace(second=0, microsecond=0)
     progress = replace(progress, serving_since=since)
     end, gate = baked_at(context.fleet, progress), gate_call(context, pool, progress)
     answer = hook_answers.last_answer(context.memory, gate) if gate else None

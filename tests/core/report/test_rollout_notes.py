@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Serials
-from controller.core.model.tags import ADOPTED, LEAVING, REPLACES, ROLLOUT
+from controller.core.model.tags import ADOPTED, DISRUPTIONS, LEAVING, REPLACES, ROLLOUT
 from controller.core.records.progress import Pause, State
+from controller.core.records.values import format_time
 from controller.core.report.spec_match import will_change
 from controller.core.report.status import ConditionStatus, Status, compute_status
 from controller.formats.views.plan_rows import blocked_sentences, notes_of
@@ -102,8 +103,9 @@ def test_rollout_with_a_broken_vm_is_stalled(broken: dict[str, object]) -> None:
             *SIX,
             updated(7, "1", created_at=created, tags={REPLACES: "web-000001"}, **broken),
         ]
-        made = plan_with(progress(failed=1) | MARKED, members)
-        made = plan_with({ROLLOUT: made.rollout, **MARKED}, members) if made.rollout else made
+        seen = MARKED | {DISRUPTIONS: f"?7:{format_time(created)}"}
+        made = plan_with(progress(failed=1) | seen, members)
+        made = plan_with({ROLLOUT: made.rollout, **seen}, members) if made.rollout else made
         status = status_of(made, members)
         assert (reason(status, "Stalled")[0] == "RolloutStuck") is expected
         assert will_change(made) is not expected
