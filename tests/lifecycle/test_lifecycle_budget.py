@@ -121,7 +121,7 @@ def test_single_replacements_keep_the_spread(replicas: int) -> None:
     assert web.images == {NEW: replicas}
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow(seconds=0.2)
 def test_parallel_replacements_end_evenly() -> None:
     """L9, Story 3: five VMs are marked at a time, in all zones, and at the end the zones differ by one VM."""
     replicas = 50 if THOROUGH else 14
@@ -135,7 +135,7 @@ def test_parallel_replacements_end_evenly() -> None:
 
 
 @pytest.mark.parametrize("placement", [{"zones": ["1", "2", "3"]}, {"faultDomains": 3}])
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow(seconds=0.2)
 def test_one_domain_drains_at_a_time(placement: dict[str, object]) -> None:
     """Although all VMs are marked together, only those of one zone or fault domain are out of service at a time."""
     update = quick(maxSurge=6, steps=ALL_AT_ONCE)
@@ -180,7 +180,6 @@ def test_voters_change_one_at_a_time() -> None:
     assert [one.kind for one in web.sent("create", "delete")] == ["create", "delete"] * 3
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_locked_vm_gets_traffic_back() -> None:
     """L19: a VM that is locked while it drains gets connections again, and another one is marked."""
     web = RunningFleet(BUSY, update=quick(), drain=DRAIN)
@@ -195,7 +194,6 @@ def test_locked_vm_gets_traffic_back() -> None:
     assert web.kinds(locked) == ["drain", "restore"]
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_unhealthy_vm_goes_first() -> None:
     """L20: a healthy VM that is marked, but not yet drained, gives its place to an unhealthy one."""
     web = RunningFleet(replicas=6, update=quick(maxSurge=1))
@@ -288,7 +286,6 @@ def test_evicted_draining_vm_is_enough() -> None:
     assert web.serving == {vm(2), vm(3), vm(4)}
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_vm_serves_again_without_successor() -> None:
     """L48: if its successor is evicted, a draining VM gets connections again until another one serves."""
     web = RunningFleet(

@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from providers.simulated.model.scenario import PoolFault, PoolProblem
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 
 DRAIN = {"hooks": ["consul"], "timeoutMinutes": 10}
@@ -55,6 +56,21 @@ def test_continue_deletes_at_the_deadline(answer: HookResult, *, is_restarted: b
     assert web.region.clock.at(60 * deletion.minute) >= deadline
 
 
+@pytest.mark.slow(seconds=0.2)
+def test_wait_keeps_the_vm() -> None:
+    """L24: with ``Wait`` the VM stays after the deadline; after a day it is DrainStuck and leaves the budget to others."""
+    web = RunningFleet(BUSY, drain=WAIT)
+    web.ask(vm(1), vm(2))
+    web.run(30)
+    assert (web.names("drain"), web.sent("delete")) == ([vm(1)], [])
+    web.skip(24 * 60)
+    web.one_pass()
+    assert (web.stalled, "consul" in web.said) == ("DrainStuck", True)
+    web.spec["update"] = {"maxSurge": 2}  # for the harness only: the stuck VM is outside the surge
+    web.until(lambda: vm(2) in web.names("drain"), 10)
+    assert web.sent("delete") == []
+
+
 def test_undefined_hook_stops_the_drain() -> None:
     """A hook that is not defined keeps the VM also with ``Continue``, and the fleet says so."""
     web = RunningFleet(drain=DRAIN)
@@ -64,7 +80,6 @@ def test_undefined_hook_stops_the_drain() -> None:
     assert "consul" in web.said
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_hooks_must_agree_in_one_pass() -> None:
     """A hook that answered done in an earlier pass does not count when the other one does."""
     done, pending = HookResult.DONE, HookResult.PENDING
@@ -102,7 +117,7 @@ def test_traffic_returns_before_mark_ends() -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow(seconds=0.5)
 def test_scale_in_drains_during_rollout() -> None:
     """Story 11: a scale-in from ten to six in the middle of a rollout drains its four VMs, outside the budget."""
     hooks = {"consul": [HookResult.PENDING, HookResult.DONE]}
@@ -167,6 +182,20 @@ def test_cancelled_tombstone_continues_drains() -> None:
     assert web.serving == {vm(2), vm(3), vm(4)}
 
 
+@pytest.mark.parametrize("problem", [PoolProblem.WRITE_FORBIDDEN])
+@pytest.mark.slow(seconds=0.2)
+def test_older_role_cannot_stop_traffic(problem: PoolProblem) -> None:
+    """Without rights for the backend pool, the fleet says so, and hooks, rollouts and scaling still work."""
+    web = RunningFleet({"consul": HookResult.DONE}, replicas=2, update=quick(), drain=DRAIN)
+    web.region.add(PoolFault(problem))
+    web.edit(NEW)
+    web.until(lambda: "AuthorizationFailed" in web.said)
+    web.edit(replicas=3)
+    web.converge()
+    assert (web.images, web.sent("drain")) == ({NEW: 3}, [])
+    assert {one.call.member for one in web.hooks.called} == {vm(1), vm(2)}
+
+
 @pytest.mark.slow(seconds=0.2)
 def test_denied_hour_on_clock_change() -> None:
     """L21: on the night when Berlin's clocks go back, a rollout waits through both of the denied hours."""
@@ -223,6 +252,7 @@ def test_drain_ends_after_window_closes() -> None:
     assert (web.names("delete"), web.marks) == (web.names("drain"), {})
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_rollback_ignores_windows() -> None:
     """Story 15: VMs with a rejected template are replaced although the window has closed, also the healthy ones."""
     update = quick(windows=UNTIL_ONE, maxSurge=3, steps=[{"members": 3, "bakeMinutes": 120}])

@@ -253,7 +253,7 @@ def test_removed_tags_repeat_no_operation() -> None:
     web.write_tags({})
     web.new_process()
     web.run(30)
-    assert sorted(web.names("create", *DISRUPTIVE)) == [vm(1), vm(2)]
+    assert web.names("create", *DISRUPTIVE) == [vm(1), vm(2)]
 
 
 @pytest.mark.slow(seconds=0.4)

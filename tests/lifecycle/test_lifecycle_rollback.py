@@ -198,7 +198,7 @@ def test_edit_back_ends_as_done() -> None:
     assert (web.names("delete"), web.images, web.rollout.state) == ([vm(4)], {OLD: 3}, "Done")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow(seconds=0.3)
 def test_second_edit_returns_to_proven() -> None:
     """Story 32: if a second edit fails while the first has reached half of the VMs, all return to the template before both."""
     web = RunningFleet(replicas=4, update=quick())
@@ -224,6 +224,7 @@ def test_broken_new_vms_are_no_outage() -> None:
     assert web.images == {OLD: 6}
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_missing_image_pauses() -> None:
     """L38: if the proven image was deleted, a failing rollout pauses and says so, and the old VMs stay."""
     web = RunningFleet(update=quick())
@@ -244,6 +245,16 @@ def test_on_failure_pause() -> None:
     web.run(60)
     assert (web.rollout.state, web.names("create")) == ("Paused", [vm(4), vm(5)])
     assert web.stalled
+
+
+@pytest.mark.slow(seconds=0.2)
+def test_single_vm_outlasts_bake_time() -> None:
+    """L50: if a template breaks during its bake time, the only old VM has served throughout."""
+    web = RunningFleet(replicas=1, update=quick(20), drain={"timeoutMinutes": 1})
+    web.region.add(BadTemplate(image=NEW, outcome=TemplateOutcome.BECOMES_UNHEALTHY, after=600))
+    web.edit(NEW)
+    web.settle("RolledBack")
+    assert (web.serving, web.kinds(vm(1))) == ({vm(1)}, [])
 
 
 @pytest.mark.slow(seconds=0.2)
@@ -276,7 +287,6 @@ def test_command_completes_the_rollback() -> None:
     assert "as its spec says" not in web.said
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_change_in_place_is_undone() -> None:
     """One VM that fails after a change in place rolls the change back, and is not replaced."""
     web = RunningFleet(update=quick(), template=template(userData={"inline": "mode=safe"}))
@@ -288,7 +298,6 @@ def test_change_in_place_is_undone() -> None:
     assert (len(web.serving), web.sent("create", *DISRUPTIVE)) == (3, [])
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_lost_template_pauses() -> None:
     """Without the stored template, additional VMs get the spec's, a note says so, and a failure pauses the rollout."""
     web = RunningFleet(update=quick(30))
@@ -312,7 +321,6 @@ class UnreadableStore(MemoryTemplateStore):
         raise Transient("NoAnswer", f"the templates of {ref.name} cannot be read")
 
 
-@pytest.mark.slow(seconds=0.2)
 def test_unreadable_store_delays_rollout() -> None:
     """While the stored templates cannot be read, a rollout waits and says why."""
     web = RunningFleet(replicas=2, update=quick())
@@ -327,7 +335,7 @@ def test_unreadable_store_delays_rollout() -> None:
     assert web.images == {NEW: 2}
 
 
-@pytest.mark.slow(seconds=0.9)
+@pytest.mark.slow(seconds=0.8)
 def test_rollback_through_azure_adapter() -> None:
     """Over ARM, a rollout drains and replaces VMs, and a bad one after it is rolled back."""
     web = RunningFleet(

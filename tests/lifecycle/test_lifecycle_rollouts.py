@@ -96,6 +96,18 @@ def test_locked_unhealthy_vm_blocks_nothing() -> None:
 
 
 @pytest.mark.slow(seconds=0.2)
+def test_locked_young_vm_blocks_nothing() -> None:
+    """L8: a rollout also ends if the locked, unhealthy VM was created on the same day."""
+    web = RunningFleet(replicas=6, update=quick(0, maxSurge=2))
+    web.lock(vm(1))
+    web.region.make_unhealthy(vm(1))
+    web.missing = 1
+    web.edit(NEW)
+    web.settle("Done")
+    assert web.images == {OLD: 1, NEW: 5}
+
+
+@pytest.mark.slow(seconds=0.2)
 def test_holds_prove_no_template() -> None:
     """L8: while all VMs are on hold the new template is not proven, so that it can be rolled back afterwards."""
     web = RunningFleet(update=quick())
@@ -134,6 +146,7 @@ def test_first_contact_only_reports() -> None:
 
 
 @pytest.mark.parametrize("is_new_process", [False, True])
+@pytest.mark.slow(seconds=0.2)
 def test_scale_out_uses_proven_template(*, is_new_process: bool) -> None:
     """L13: during the first step, additional VMs get the earlier template, also from a new process."""
     web = RunningFleet(update=quick(30))
@@ -229,7 +242,7 @@ def test_eviction_restarts_the_bake_time() -> None:
     web.until(lambda: any(web.vms[name].image_version == NEW for name in web.serving))
     serves_since = web.minute
     web.until(lambda: web.rollout.step == 2)
-    assert web.minute >= int(serves_since) + 15  # times are stored in minutes
+    assert web.minute >= serves_since + 15
 
 
 @pytest.mark.slow(seconds=0.2)
@@ -315,6 +328,7 @@ def test_refused_change_pauses() -> None:
     assert web.sent("create", *DISRUPTIVE) == []
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_replace_always() -> None:
     """With ``replace: Always``, an edit of user data replaces the VMs."""
     web = RunningFleet(replicas=2, update=quick(replace="Always"))

@@ -28,6 +28,7 @@ def priorities(web: RunningFleet) -> Counter[str]:
     return Counter(one.priority for one in web.vms.values())
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_repair_escalates() -> None:
     """L25: an unhealthy VM is restarted, redeployed and replaced, each after the grace period, and only the last creates a VM."""
     web = RunningFleet(replicas=6, repair={"graceMinutes": 6})
@@ -70,6 +71,7 @@ def test_stopped_vm_is_started_once() -> None:
     assert [(one.kind, one.name) for one in web.requests] == [("start", vm(1))]
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_young_successor_is_not_replaced() -> None:
     """Repair does not replace a VM that has replaced another one less than an hour ago, and says so."""
     web = RunningFleet(replicas=6, repair={"actions": ["Replace"], "graceMinutes": 1})
@@ -82,6 +84,7 @@ def test_young_successor_is_not_replaced() -> None:
     assert web.names("delete") == [vm(1), vm(7)]
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_suspect_zone_is_left_alone() -> None:
     """L26: while two of the four VMs of a zone are unhealthy, neither repair nor a rollout touches a VM there."""
     web = RunningFleet(replicas=12, repair={"graceMinutes": 1}, update=quick())
@@ -96,6 +99,7 @@ def test_suspect_zone_is_left_alone() -> None:
     web.until(lambda: web.sent("delete"), 20)
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_outage_keeps_marked_vm() -> None:
     """If an outage begins when the successor of a marked VM exists, both serve on, and the mark stays."""
     web = RunningFleet(replicas=6, update=quick(), drain={"timeoutMinutes": 1})
@@ -109,7 +113,7 @@ def test_outage_keeps_marked_vm() -> None:
     assert (marked in web.marks, web.sent(*DISRUPTIVE)) == (True, [])
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow(seconds=0.3)
 def test_older_role_cannot_restart() -> None:
     """Without the right to restart, the fleet says so, no other VM is taken out of service, and rollouts still work."""
     web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 1})
@@ -224,6 +228,7 @@ def test_eviction_starts_a_cooldown() -> None:
     assert regular in web.names("delete")
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_old_vms_expire() -> None:
     """VMs are replaced at ``expireAfterDays``, or up to a fifth earlier, one at a time."""
     web = RunningFleet(update=quick(expireAfterDays=10))
@@ -264,6 +269,7 @@ def test_requests_do_not_count_per_hour() -> None:
     assert sorted(web.names("delete")) == [vm(1), vm(2)]
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_platform_maintenance() -> None:
     """A VM for which Azure offers maintenance is drained and maintained once; its substitute is deleted afterwards."""
     web = RunningFleet(update=quick(), drain={"timeoutMinutes": 1})
@@ -276,16 +282,17 @@ def test_platform_maintenance() -> None:
 
 @pytest.mark.slow(seconds=0.2)
 def test_patches_in_order() -> None:
-    """Patches are installed once on each VM while it is drained, and no original VM is deleted."""
+    """Patches are installed once on each VM while it is drained, in the order of their numbers, and no original VM is deleted."""
     web = RunningFleet(drain={"timeoutMinutes": 1})
     originals = list(web.vms)
     web.edit(operations=[{"id": "kernel-12", "do": "InstallPatches", "members": "all"}])
     web.converge()
-    assert sorted(web.names("installPatches")) == originals
+    assert web.names("installPatches") == originals
     assert all(web.kinds(name) == ["drain", "installPatches", "restore"] for name in originals)
     assert web.serving == set(originals)
 
 
+@pytest.mark.slow(seconds=0.2)
 def test_operation_stops_at_broken_vm() -> None:
     """An operation does not go on after a VM that does not serve again."""
     web = RunningFleet(update=quick())

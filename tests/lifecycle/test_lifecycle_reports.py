@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 import shutil
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.model.reasons import REPLACEMENTS
-from providers.simulated.model.scenario import BadTemplate
+from controller.core.candidates.table import CAUSES
+from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.engine.daemon.pass_events import events_of
+from controller.web.metrics import Metrics, MetricsSnapshot
+from providers.base import PowerOperation, Priority
+from providers.simulated.model.scenario import BadTemplate, CapacityLimit
 from providers.simulated.region_file import decode, encode
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.source_files import ROOT
+from tests.web.state_setup import StateSetup
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from pathlib import Path
 
 RELEASED = ROOT / "tests" / "released" / "v0.1.0" / "stored" / "fleets"
@@ -26,6 +33,36 @@ def bad_image(web: RunningFleet) -> None:
     web.edit(NEW)
 
 
+def spot_returns(web: RunningFleet) -> None:
+    web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+    web.edit(replicas=7, spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
+    web.until(lambda: len(web.serving) == 7)
+    web.scenario(capacity=())
+
+
+SITUATIONS: dict[Reason, Callable[[RunningFleet], None]] = {
+    Reason.ASKED: lambda web: web.ask(vm(1)),
+    Reason.UNHEALTHY: lambda web: web.region.make_unhealthy(vm(1)),
+    Reason.STOPPED: lambda web: web.by_hand(vm(1), PowerOperation.POWER_OFF),
+    Reason.FAILED: bad_image,
+    Reason.MAINTENANCE: lambda web: web.region.offer_maintenance(vm(1)),
+    Reason.OPERATION: lambda web: web.edit(
+        operations=[{"id": "a", "do": "Restart", "members": "all"}]
+    ),
+    Reason.DRIFTED: lambda web: web.edit(NEW),
+    Reason.EXPIRED: lambda web: web.skip(25 * 60),
+    Reason.MISPLACED: lambda web: web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["3"]}),
+    Reason.SPOT_RETURN: spot_returns,
+}
+
+
+def metrics_of(web: RunningFleet) -> str:
+    state = StateSetup(web.region)
+    state.add(web.fleet)
+    state._store_report(web.fleet, web.last)
+    return Metrics("0", lambda: MetricsSnapshot(state.store.view(), 0, 0)).text().decode()
+
+
 def shell_of(web: RunningFleet, folder: Path) -> Shell:
     shell = Shell(folder)
     shell.write("web.yaml", web.text)
@@ -33,7 +70,24 @@ def shell_of(web: RunningFleet, folder: Path) -> Shell:
     return shell
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.parametrize("reason", [cause.reason for cause in CAUSES])
+@pytest.mark.slow(seconds=0.2)
+def test_each_reason_is_shown(reason: Reason) -> None:
+    """L33: each reason in the table appears in the plan, in an event and in a metric."""
+    repair, rebalance = {"graceMinutes": 10}, {"cooldownMinutes": 1}
+    update = quick(expireAfterDays=1)
+    web = RunningFleet(replicas=6, update=update, repair=repair, rebalance=rebalance)
+    SITUATIONS[reason](web)
+    web.until(lambda: reason in {one.reason for one in web.marks.values()})
+    reports = [one.report for one in web.passes]
+    assert reason in {one.reason for one in web.plan.disruptions}
+    events = [one for before, after in pairwise(reports) for one in events_of(after, before)]
+    assert any(one.reason == "Marked" and reason in one.message for one in events), events
+    lines = [one for one in metrics_of(web).splitlines() if f'reason="{reason}"' in one]
+    assert any(one.startswith("evenkeel_fleet_disruptions") for one in lines)
+
+
+@pytest.mark.slow(seconds=0.3)
 def test_wait_ends_after_rollback(tmp_path: Path) -> None:
     """L53: after a rollback ``wait`` fails at once, and no command says that the fleet is as its spec says."""
     web = RunningFleet(update=quick())
