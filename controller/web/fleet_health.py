@@ -126,8 +126,8 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
         next_step = "no changes until this is resolved"
         remedy = _remedy(stalled.reason)
         status = "Rolled back" if stalled.reason == ROLLED_BACK else "Stalled"
-        # Scaling and repairs continue, with the earlier template.
-        next_step = "" if stalled.reason == ROLLED_BACK else next_step
+        # Scaling and repairs continue.
+        next_step = "" if stalled.reason in {ROLLED_BACK, DRAINED} else next_step
         return FleetHealth(HealthLevel.ERROR, status, stalled.message, remedy, next_step)
     if report.error_messages:
         status = "Throttled" if report.verdict is Verdict.THROTTLED else "Request failed"

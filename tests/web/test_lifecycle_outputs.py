@@ -32,7 +32,7 @@ from controller.formats.views.fleet_view import fleet_facts
 from controller.web.api import instance_items
 from controller.web.pages import Pages
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import BadTemplate
+from providers.simulated.model.scenario import BadTemplate, TemplateOutcome
 from tests.engine.reconcile.reconcile_setup import run
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_metrics import metrics_of, value
@@ -114,8 +114,8 @@ def test_l33_each_reason_is_shown(reason: Reason) -> None:
     life.until(
         lambda plan: any(one.reason is reason and one.stage in begun for one in plan.disruptions)
     )
-    entry = next(one for one in json_plan(life)["disruptions"] if one["stage"] in begun)
-    assert entry["reason"] == reason
+    entries = json_plan(life)["disruptions"]
+    [entry] = [one for one in entries if one["stage"] in begun and one["reason"] == reason]
     assert reason in plan_text([life.forecast], WIDE)
     assert f"| {reason} |" in plan_markdown([life.forecast])
     assert any(kind == "Marked" and f"{reason}: " in words for kind, _, words in life.events)
@@ -177,7 +177,7 @@ def test_drained_vm_is_out_of_service() -> None:
     page = page_of(life)
     assert "1 of 3 serving with the new template" in page
     assert "1 new, serving↓ 1 draining or out of service○ 2 old" in page
-    assert "Step 1: 1 VM · now bake 5 min" in page
+    assert "Step 1: 1 VM · now (bake 5 min)" in page
 
     observed = life.view.observed_fleet.observed
     saved = json.dumps(observation_document(observed.observed_at, {"web": observed}))
@@ -253,6 +253,24 @@ def test_l53_outputs_after_a_rollback() -> None:
     assert value(metrics_of(life), "evenkeel_rollout_state", **labels) == 1
 
 
+def test_rollback_names_its_template() -> None:
+    """The plan says that a VM of a rollback gets the earlier template, and no note says later that it has the new one."""
+    life = Lifecycle(update={})
+    life.region.add(
+        BadTemplate(image="2.0.0", outcome=TemplateOutcome.BECOMES_UNHEALTHY, after=700)
+    )
+    life.edit("2.0.0")
+    life.until(lambda plan: plan.rollouts[0].is_rolled_back and plan.creates)
+    [created] = [one for one in json_plan(life)["steps"] if one["verb"] == "create"]
+    assert created["earlierTemplate"] == life.view.plan.rollouts[0].source
+    assert "it gets the last proven template" in plan_text([life.forecast], WIDE)
+    first = len(life.reports)
+    life.until(lambda _: life.reports[-1].needs_person)
+    notes = " ".join(note for one in life.reports[first:] if one.plan for note in one.plan.notes)
+    assert "has the earlier template, and it is unknown" in notes
+    assert "has the new template" not in notes
+
+
 def test_surge_does_not_count_as_skew() -> None:
     """No note and no condition reports a skew that ends when the replaced VM is deleted."""
     life = Lifecycle(update={"maxSurge": 2, "steps": []}, replicas=4)
@@ -274,3 +292,12 @@ def test_lost_tags_are_explained() -> None:
     assert "lost the tags" in explain_fleet_text(life.view, WIDE)
     converge(life)
     assert [kind for kind, _, _ in life.events] == ["TagsLost"]
+
+
+def test_finished_restart_is_in_the_past() -> None:
+    """While a VM may recover after a restart, no output says that it is still being restarted."""
+    life = Lifecycle(repair={})
+    life.region.make_unhealthy("web-000001")
+    life.until(lambda plan: any("it may still recover" in note for note in plan.notes))
+    assert any(note.startswith("web-000001 was restarted; ") for note in life.view.plan.notes)
+    assert activity(life.reports[-1], life.view.plan, life.fleet) == "web-000001 is unhealthy"

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from controller.cli.output.zone_picture import compact, current_rows
 from controller.cli.terminal.columns import pad
 from controller.core.model.disruptions import Stage
+from controller.core.report.disruption_notes import is_watched
 from controller.engine.reconcile.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -157,7 +158,7 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
 
 def _doing(one: Disruption) -> str:
     """Return what is being done with a VM, with a place for their number; empty if nothing is, or a person must act."""
-    if one.needs_person:
+    if one.needs_person or is_watched(one):
         return ""
     if one.stage is Stage.IN_PROGRESS:
         return _DOING.get(one.action, "")

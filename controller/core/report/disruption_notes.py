@@ -49,6 +49,8 @@ _DONE_TO = {
 _ENDS = {
     Prevented.DRAINING: "; the drain times out at",
     Prevented.WINDOW: "; the next one opens at",
+    Prevented.COOLDOWN: "; the wait ends at",
+    Prevented.IN_PROGRESS: "; the wait ends at",
     Prevented.PER_HOUR: "; the next VM follows at",
 }
 """What the time of a wait means, where "until" would mislead."""
@@ -68,7 +70,7 @@ def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> 
     verb, waits = "are" if plural else "is", _waits(one, now, plural=plural)
     if one.stage is Stage.RESTORING:
         return f"{verb} being put back into service{waits}"
-    if one.stage is Stage.RESTING:
+    if one.stage is Stage.RESTING or is_watched(one):
         is_asked = one.reason is Reason.ASKED
         return (
             f"{verb} {done_to(one)}{waits}"
@@ -83,6 +85,12 @@ def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> 
     if one.reason in _REPAIRS:
         return _repair(one, now, plural=plural)
     return f"{verb} {done_to(one)} later ({one.reason}){waits}"
+
+
+def is_watched(one: Disruption) -> bool:
+    """Whether a repair was made, and the VM is given time to recover."""
+    has_grace = one.waits is not None and one.waits.reason is Prevented.GRACE_PERIOD
+    return has_grace and one.stage is Stage.IN_PROGRESS
 
 
 def wait_words(one: Disruption, now: datetime | None, *, plural: bool = False) -> str:

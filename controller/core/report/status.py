@@ -251,7 +251,7 @@ def _between_replacements(plan: Plan) -> str:
     if found:
         return ", ".join(f"{counted(number, 'VM')} to be {what}" for what, number in found.items())
     # Before and after the replacement of a VM, only its record changes.
-    return "" if plan.leaving is None else "the scale set records which VMs are replaced"
+    return "" if plan.leaving is None else "the scale set records the work on VMs"
 
 
 def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:

@@ -125,7 +125,7 @@ def hook_sentences(fleet: Fleet | None, plan: Plan) -> Iterator[str]:
         subject = call.member or f"step {call.step}{where}"
         subjects.setdefault((call.hook, call.phase), []).append(subject)
     for (hook, phase), names in subjects.items():
-        yield f"hook {hook} is called {_CALLS.get(phase, 'as the gate after')} {some(names)}"
+        yield f"hook {hook} is called {_CALLS.get(phase, 'as the gate after')} {some(sorted(names))}"
     for hook, phase in later_hooks(fleet, plan) if fleet else ():
         what = "to drain VMs" if phase is HookPhase.DRAIN else "as a gate of the rollout"
         yield f"hook {hook} is called in later passes {what}"

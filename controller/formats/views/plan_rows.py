@@ -295,13 +295,15 @@ def why_unchanged(views: Sequence[PlanView]) -> str:
 
 
 def _short_mismatch(view: PlanView) -> str:
-    """Return why a fleet does not match its spec, without the details of a rollback, which are a note."""
+    """Return why a fleet does not match its spec, without the details of rollouts, which are a note."""
     text = view.mismatch
     for one in view.plan.rollouts:
-        if one.is_rolled_back:
+        if words := rollout_notes.describe(one):
             where = f" of pool {one.pool}" if one.pool else ""
-            text = text.replace(rollout_notes.describe(one), f"the rollout{where} was rolled back")
-    return without_blocked(view.plan, text)
+            state = "is paused" if one.state == "Paused" else "is not complete"
+            state = "was rolled back" if one.is_rolled_back else state
+            text = text.replace(words, f"the rollout{where} {state}")
+    return text
 
 
 def spread_sentence(spread: SpreadReport) -> str:
