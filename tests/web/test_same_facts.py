@@ -32,7 +32,7 @@ from controller.formats.views.fleet_view import fleet_facts
 from controller.web.api import instance_items
 from controller.web.pages import Pages
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import BadTemplate, TemplateOutcome
+from providers.simulated.model.scenario import BadTemplate
 from tests.engine.reconcile.reconcile_setup import run
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_metrics import metrics_of, value
@@ -63,6 +63,12 @@ def converge(life: Lifecycle) -> None:
 
 def one_pass(life: Lifecycle) -> None:
     life.until(lambda _: True)
+
+
+def control(life: Lifecycle, command: Command) -> None:
+    observed = life.view.observed_fleet.observed
+    context = build_context(life.fleet, observed, life.reports[-1].memory, observed.observed_at)
+    life.set_tags({tags.ROLLOUT: after_command(context, command)})
 
 
 def ask(life: Lifecycle) -> None:
@@ -210,9 +216,7 @@ def test_each_event_occurs_once() -> None:
     repeated = {one.reason for one in events_of(life.reports[-1])}
     assert repeated == {"TrafficStopped"}
     for command in (Command.PAUSE, Command.RESUME):
-        observed = life.view.observed_fleet.observed
-        context = build_context(life.fleet, observed, life.reports[-1].memory, observed.observed_at)
-        life.set_tags({tags.ROLLOUT: after_command(context, command)})
+        control(life, command)
         one_pass(life)
     converge(life)
     of_fleet = [kind for kind, subject, _ in life.events if subject == "web"]
@@ -255,11 +259,10 @@ def test_l53_outputs_after_a_rollback() -> None:
 
 def test_rollback_names_its_template() -> None:
     """The plan says that a VM of a rollback gets the earlier template, and no note says later that it has the new one."""
-    life = Lifecycle(update={})
-    life.region.add(
-        BadTemplate(image="2.0.0", outcome=TemplateOutcome.BECOMES_UNHEALTHY, after=700)
-    )
+    life = Lifecycle(update={"steps": []}, replicas=2)
     life.edit("2.0.0")
+    converge(life)
+    control(life, Command.UNDO)
     life.until(lambda plan: plan.rollouts[0].is_rolled_back and plan.creates)
     [created] = [one for one in json_plan(life)["steps"] if one["verb"] == "create"]
     assert created["earlierTemplate"] == life.view.plan.rollouts[0].source
