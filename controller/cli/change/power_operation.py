@@ -171,7 +171,7 @@ def _decide(
             marks_value(context, wanted),
             (first, instance_checks.WHO_ACTS, *notes),
         )
-    wanted = power.marks_before_request(context, member, action)
+    wanted = _marks_now(context, member, action)
     if action is Action.START and not instance_checks.has_room(context, wanted):
         return Decision(member, _REQUESTED, {})
     return Decision(
@@ -179,6 +179,17 @@ def _decide(
         _RECORDED if action is Action.DRAIN else _REQUESTED,
         marks_value(context, wanted),
         notes,
+    )
+
+
+def _marks_now(context: PlanningContext, member: Member, action: Action) -> tuple[Mark, ...]:
+    """Return the marks for work that begins at once. A drain keeps a person's stop, so that repair does not start the VM later."""
+    mark = context.marks.get(member.name)
+    if action is not Action.DRAIN or mark is None or not (mark.is_by_person and mark.acted_at):
+        return power.marks_before_request(context, member, action)
+    drained = replace(mark.draining(context.now), stays_drained=True)
+    return tuple(
+        drained if one.key == mark.key else one for one in marks.read_marks(context.observed)
     )
 
 

@@ -22,6 +22,7 @@ from controller.core.records import marks, values
 from controller.core.safety import disruption_blockers
 from controller.formats.views.phrases import counted
 from controller.spec.values import Action
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -137,6 +138,12 @@ def _notes(
     if request.cancel:
         if context.fleet.update.rolling:
             yield "A rollout still replaces those that are outdated."
+        for member in members if context.fleet.repair else ():
+            mark = context.marks.get(member.name)
+            if member.instance.power_state is PowerState.STOPPED and not (
+                mark and mark.is_by_person
+            ):
+                yield f"{member.name} is stopped. To keep repair from starting it: `evenkeel stop {context.fleet.title}/{member.name}`"
         return
     yield instance_checks.next_pass(context)
     for member in members:

@@ -223,3 +223,20 @@ def test_quorum_keeps_its_majority(shell: Shell) -> None:
     shell.write(PATH, "\n".join([*lines, "  quorum: {}", ""]))
     assert shell.run("reconcile", PATH, "--until-converged").code == 0
     assert "majority" in shell.run("stop", "web/web-000001").err
+
+
+def test_stop_outlasts_a_drain(shell: Shell) -> None:
+    """Repair does not start a stopped VM after its drain is cancelled; a cancelled replacement says how to keep it off."""
+    fleet = RunningFleet.create(shell, "repair: {graceMinutes: 1}")
+    shell.run("stop", "web/web-000001")
+    fleet.reconcile()
+    for options in ((), ("--cancel",)):
+        assert shell.run("drain", "web/web-000001", *options).code == 0
+        fleet.reconcile()
+        assert fleet.work() == [("web-000001", "Stop", "Resting")]
+    shell.run("replace", "web/web-000001")
+    assert (
+        "`evenkeel stop web/web-000001`" in shell.run("replace", "web/web-000001", "--cancel").out
+    )
+    assert shell.run("stop", "web/web-000001").code == 0
+    assert shell.run("start", "web/web-000001", "--dry-run").code == 0
