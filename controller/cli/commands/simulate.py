@@ -50,6 +50,7 @@ Examples:
 @click.option(
     "--hours",
     type=click.FloatRange(0, _MOST_HOURS, min_open=True),
+    default=1.0,
     envvar="EVENKEEL_HOURS",
     help="Hours to simulate. Default: 1; for a rollout, until it ends, at most two weeks.",
 )
@@ -89,7 +90,7 @@ def command(  # noqa: PLR0913 -- one for each option
     paths: tuple[str, ...],
     *,
     scenario: str | None,
-    hours: float | None,
+    hours: float,
     seed: int,
     resync: float,
     rollout: bool,
@@ -105,11 +106,15 @@ def command(  # noqa: PLR0913 -- one for each option
     if earlier and base:
         raise click.UsageError("--from and --base cannot be combined")
     rollout = bool(rollout or earlier or base or failing)
+    is_default = (
+        click.get_current_context().get_parameter_source("hours")
+        is click.core.ParameterSource.DEFAULT
+    )
     request = SimulateRequest(
         paths=paths,
         printer=printer,
         scenario=None if scenario is None else Path(scenario),
-        hours=hours or (_ROLLOUT_HOURS if rollout else 1.0),
+        hours=_ROLLOUT_HOURS if rollout and is_default else hours,
         seed=seed,
         resync_seconds=resync,
     )
