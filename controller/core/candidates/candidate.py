@@ -84,6 +84,10 @@ def _is_repeated(context: PlanningContext, name: str, mark: Mark) -> bool:
     failure = failure_of(context.memory, name, mark.action)
     if failure is None or mark.acted_at is None or mark.action is Action.UPDATE:
         return False
+    if failure.is_doubtful:
+        members = (one for one in context.observed.owned if one.name == name)
+        if any(mark.is_in_progress(one.instance, context.now) for one in members):
+            return False
     is_latest = failure.at > mark.acted_at - timedelta(minutes=1)
     return is_latest and is_repeated(mark.reason, failure)
 

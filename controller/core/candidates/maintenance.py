@@ -12,6 +12,7 @@ from controller.core.model.phase import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.rollout.failures import progress_deadline
 from controller.core.safety import disruption_blockers
+from controller.core.safety.budget import restarts_with_substitute
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -40,7 +41,8 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
             member, Reason.MAINTENANCE, why, Action.PERFORM_MAINTENANCE, is_scheduled=True
         )
         if mark is None or mark.acted_at is None:
-            yield from [unless_broken(context, found)] * offered
+            if offered and not is_irreplaceable(context, member):
+                yield unless_broken(context, found)
         elif running := unfinished(context, found, mark):
             yield running
         elif offered and context.now < mark.acted_at + _AGAIN_AFTER:
@@ -50,6 +52,12 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
                 until=mark.acted_at + _AGAIN_AFTER,
             )
             yield replace(found, serves_again=True).hindered(again, Effect.RESTS)
+
+
+def is_irreplaceable(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is the only one of its pool, and no other would be created to serve while it is restarted."""
+    pool = context.pools[member.name]
+    return pool.replicas == 1 and not restarts_with_substitute(context.fleet)
 
 
 def is_offered(context: PlanningContext, member: Member) -> bool:

@@ -38,6 +38,10 @@ _LATER = Blocked(Prevented.BUDGET, "VMs with a lower number come first")
 _TOO_MANY = Blocked(
     Prevented.BUDGET, f"{MAX_PASSED} VMs with a lower number cannot get the operation now"
 )
+_ONLY_VM = Blocked(
+    Prevented.AVAILABILITY,
+    "no other VM would serve meanwhile; to allow that, set update.maxUnavailable to 1",
+)
 
 
 def find_operations(context: PlanningContext) -> Iterator[Candidate]:
@@ -46,7 +50,7 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         one.name: (one, mark) for one, mark in begun(context, Reason.OPERATION) if mark.acted_at
     }
     yield from filter(None, (_in_progress(context, one, mark) for one, mark in requested.values()))
-    places, passed = fleet_budget(context.fleet).total, 0
+    places, passed, hindered = fleet_budget(context.fleet).total, 0, 0
     for member, operation in _next_operations(context):
         if member.name in requested:
             continue
@@ -56,12 +60,13 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         has_begun = found.has_begun(present_marks(context).get(member.name))
         obstacle = _obstacle(context, member, operation.action)
         if obstacle:
-            found = found.hindered(obstacle, Effect.FORBIDS)
+            found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
+        elif not has_begun and hindered > MAX_PASSED:
+            found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
         elif not has_begun and (places <= 0 or passed > MAX_PASSED):
-            found = found.hindered(
-                _LATER if places <= 0 else _TOO_MANY, Effect.DELAYS, needs_person=places > 0
-            )
+            found = found.hindered(_LATER, Effect.DELAYS)
         places -= obstacle is None
+        hindered += obstacle is not None
         passed += 1
         yield found
 
@@ -103,6 +108,8 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
         return found or Blocked(
             Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name
         )
+    if maintenance.is_irreplaceable(context, member):
+        return _ONLY_VM
     is_busy = mark is not None and mark.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
     return (
         Blocked(Prevented.IN_PROGRESS, "other work on it comes first")

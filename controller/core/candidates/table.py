@@ -91,9 +91,12 @@ def _rank(context: PlanningContext, one: Candidate) -> int:
     is_unfinished = is_requested and (
         one.reason in _ON_ALL_VMS or (is_possible and one.effect is Effect.NONE)
     )
+    # A drain hook may make the probe fail, which is no reason to cut the drain short.
+    is_draining = mark is not None and mark.drained_at is not None and mark.acted_at is None
     criteria = (
         one.reason is Reason.ASKED,
         is_unfinished and not one.serves_again,
+        is_possible and has_begun and is_draining and one.reason not in _REPAIRS,
         is_possible and is_broken,
         is_possible and one.reason in _REPAIRS,
         is_possible and has_begun,

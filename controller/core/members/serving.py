@@ -14,9 +14,10 @@ from controller.core.model.phase import Answer, serves
 from controller.core.model.reasons import Reason
 from controller.core.records import marks
 from controller.core.records.versions import known_templates
+from providers.base import Health
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -63,8 +64,30 @@ def _health(context: PlanningContext) -> Mapping[str, Answer]:
     if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
         return context.health
     members = (*context.by_phase.live, *context.by_phase.deleting, *context.by_phase.stuck_deleting)
-    return dict(context.health) | {
+    found = dict(context.health) | {
         member.name: member_serves(context.pools[member.name], member, context.now)
         for member in members
         if member.name in context.pools
     }
+    unproven = (name for name in _without_probe(context) if found[name] is Answer.YES)
+    return found | dict.fromkeys(unproven, Answer.UNKNOWN)
+
+
+def _without_probe(context: PlanningContext) -> Iterator[str]:
+    """Yield the VMs that probably never got their health extension: their template is unknown, and an older VM has one."""
+    if not context.fleet.update.is_given:
+        return
+    probed: set[str] = set()
+    for member in context.by_phase.staying:
+        pool = context.pools[member.name]
+        if member.adopted:
+            continue
+        if member.instance.health is not Health.UNKNOWN:
+            probed.add(pool.name)
+        elif (
+            pool.name in probed
+            and not member.set_up
+            and member.instance.extensions is not None
+            and extension_progress(pool, member).state is ExtensionState.UNKNOWN
+        ):
+            yield member.name

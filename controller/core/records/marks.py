@@ -212,8 +212,17 @@ def read_marks(observed: Observed) -> tuple[Mark, ...]:
 
 
 def marks_by_name(observed: Observed) -> dict[str, Mark]:
-    """Return the marks of the managed VMs that exist, by the name of the VM, in the order of the tag."""
+    """Return the marks of the managed VMs that exist, by the name of the VM, in the order of the tag.
+
+    If the scale set has lost its tags, each VM without traffic gets a mark that undoes its drain.
+    """
     marks = read_marks(observed)
+    if not marks and observed.serials is None and (lost := without_traffic(observed)):
+        return {
+            one.name: Mark(key_of(one), Reason.DRAIN_ENDED, restoring=True)
+            for one in observed.owned
+            if one.name in lost
+        }
     names = {key_of(one): one.name for one in observed.owned} if marks else {}
     return {names[mark.key]: mark for mark in marks if mark.reason and mark.key in names}
 

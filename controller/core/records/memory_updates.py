@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phase import Answer, classify, serves
-from controller.core.records.marks import marks_by_name
+from controller.core.records.marks import is_busy, marks_by_name
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -46,10 +46,19 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         failed_requests=tuple(
-            one for one in memory.failed_requests if abs(now - one.at) < RETRY_AFTER_REFUSAL
+            one
+            for one in memory.failed_requests
+            if abs(now - one.at) < RETRY_AFTER_REFUSAL and not _was_made(one, observed)
         ),
         tagged=tuple(one for one in memory.tagged if one[0] in names),
         hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, marks)),
+    )
+
+
+def _was_made(failure: FailedRequest, observed: Observed) -> bool:
+    """Whether a VM shows that another process has sent the request."""
+    return failure.is_doubtful and any(
+        one.name == failure.subject and is_busy(one.instance) for one in observed.owned
     )
 
 

@@ -145,8 +145,11 @@ class Floor:
                 name: max(min(1, wanted), wanted - stuck[name]) for name, wanted in desired.items()
             }
         if not marking.needs_substitute(self._context, reason, action):
+            # A person's request counts every missing VM. Scheduled work would wait for ever for a stopped one.
+            lasting = stuck if work.candidate.is_scheduled else Counter()
             return {
-                name: max(1, wanted - max(1, missing[name])) for name, wanted in desired.items()
+                name: max(1, wanted - lasting[name] - max(1, missing[name]))
+                for name, wanted in desired.items()
             }
         # The last one that serves is taken first only if the spec allows that all are missing.
         return {

@@ -12,7 +12,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Operate
 from controller.core.records import values
-from controller.core.records.marks import Mark, format_marks, key_of, read_marks, without_traffic
+from controller.core.records.marks import Mark, format_marks, key_of, read_marks
 from controller.core.replace import actions, drain, marking, times
 from controller.core.safety.disruption_blockers import LASTING
 from controller.spec.values import Action
@@ -137,16 +137,11 @@ def _end(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
 
 
 def _end_others(outcomes: Outcomes) -> None:
-    """End the marks whose reason no longer exists. If the scale set has lost its tags, drains are undone."""
+    """End the marks whose reason no longer exists."""
     context = outcomes.context
     deleted = {one.name for one in outcomes.draft.deleted}
-    lost = without_traffic(context.observed) if context.observed.serials is None else ()
-    for member in (
-        (*context.by_phase.staying, *context.by_phase.outside) if context.marks or lost else ()
-    ):
+    for member in (*context.by_phase.staying, *context.by_phase.outside) if context.marks else ():
         mark = present_marks(context).get(member.name)
-        if mark is None and member.name in lost:
-            mark = Mark(key_of(member), Reason.DRAIN_ENDED, restoring=True)
         if mark and mark.reason is Reason.ASKED and member.name not in context.pools:
             # Its pool may only be lost in a merge.
             outcomes.marks.setdefault(member.name, mark)

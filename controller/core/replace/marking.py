@@ -14,11 +14,10 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tags
 from controller.core.model.phase import Answer
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
-from controller.core.protection.data_disks import has_data_disks
 from controller.core.records import values
 from controller.core.records.marks import format_marks, key_of, read_marks
 from controller.core.records.pace import read_pace
-from controller.core.safety.budget import budget_of, fleet_budget
+from controller.core.safety.budget import budget_of, fleet_budget, restarts_with_substitute
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -252,15 +251,12 @@ class _Places:
 def needs_substitute(context: PlanningContext, reason: Reason | None, action: Action) -> bool:
     """Whether another VM is created before a VM is taken out of service.
 
-    A restart needs none if the VM does not serve anyway, or a person has asked for it. A voting group, or a fleet with data
-    disks, gets no further member for a restart, unless its spec sets ``maxUnavailable``.
+    A restart needs none if the VM does not serve anyway, or a person has asked for it.
     """
     if action is Action.REPLACE:
         return reason in REPLACEMENTS
-    if reason not in {Reason.OPERATION, Reason.MAINTENANCE}:
-        return False
-    is_stateful = context.fleet.quorum is not None or has_data_disks(context.fleet)
-    return not is_stateful or context.fleet.update.max_unavailable is not None
+    is_planned = reason in {Reason.OPERATION, Reason.MAINTENANCE}
+    return is_planned and restarts_with_substitute(context.fleet)
 
 
 def substituted(context: PlanningContext) -> dict[str, Reason]:

@@ -43,7 +43,7 @@ def marks_before_request(
 
     def begun(mark: Mark) -> Mark:
         if action is Action.DRAIN:
-            return replace(mark, waits=False, drained_at=mark.drained_at or moment, restoring=False)
+            return replace(mark.draining(context.now), waits=False)
         return replace(mark, waits=False, acted_at=moment)
 
     return tuple(begun(mark) if mark.key == key else mark for mark in found)

@@ -58,9 +58,9 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     found = marks.read_marks(observed)
     has_lost_tags = observed.exists and observed.serials is None
     is_drained = any(mark.has_no_traffic for mark in found)
-    if not is_drained and not (
-        fleet.drain and (has_lost_tags or any(not mark.waits for mark in found))
-    ):
+    # A scale-in must know which VMs get no connections before it chooses others.
+    may_begin = len(observed.owned) > fleet.replicas or any(not mark.waits for mark in found)
+    if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
     return tuple(

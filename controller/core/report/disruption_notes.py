@@ -16,6 +16,7 @@ from controller.core.model.tags import REPLACES
 from controller.core.model.topology import read_topology
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.records.marks import without_traffic
+from controller.core.records.memory_updates import failure_of
 from controller.core.report.phrases import counted, some, time_of_day
 from controller.spec.values import Action
 
@@ -133,6 +134,16 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     yield from _data_disks(context, draft)
     if others := sorted(without_traffic(context.observed) - context.marks.keys()):
         yield f"a load balancer sends no connections to {some(others)}, which Evenkeel has not drained"
+    yield from _backend_pools(context)
+
+
+def _backend_pools(context: PlanningContext) -> Iterator[str]:
+    for key, pool in context.observed.backend_pools.items():
+        name, failure = key.rpartition("/")[2], failure_of(context.memory, key, Action.DRAIN)
+        if pool.is_lasting:
+            yield f"drains cannot stop the connections of backend pool {name}, which cannot be read: {pool.error}"
+        elif failure and failure.is_refusal:
+            yield f"drains cannot stop the connections of backend pool {name}, which cannot be changed: {failure.detail}"
 
 
 def waiting_notes(

@@ -86,7 +86,7 @@ def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator
         if one.outdated and one.idle:
             where = f" of pool {one.pool}" if one.pool else ""
             verb = "is" if one.outdated == 1 else "are"
-            why = "from before spec.update was added"
+            why = "for which no rollout is recorded"
             if has_lost_tags(context.observed):
                 why = "and the scale set has lost the tags that recorded its rollout"
             yield (

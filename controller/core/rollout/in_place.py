@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.members.extensions import extensions_in
 from controller.core.model.phase import Phase, classify
+from controller.core.model.serials import serial_of
 from controller.core.model.tags import TEMPLATE, VALUE_LIMIT, created_from
 from controller.core.records import versions
 from controller.core.rollout import members
@@ -41,7 +42,8 @@ class Request:
 def action_for(context: PlanningContext, pool: Pool, progress: Progress, member: Member) -> Action:
     """Return whether an outdated VM is updated in place or replaced."""
     wanted = members.wanted_version(context, pool, progress)
-    if wanted is None or progress.oldest or context.fleet.update.replace is ReplacePolicy.ALWAYS:
+    is_restarted = (serial_of(member.name) or 0) < progress.oldest
+    if wanted is None or is_restarted or context.fleet.update.replace is ReplacePolicy.ALWAYS:
         return Action.REPLACE
     if created_from(wanted.template, member.fingerprint):
         return Action.REPLACE

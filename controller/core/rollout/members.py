@@ -103,11 +103,14 @@ def _is_only_reported(
     if wanted and created_from(wanted.template, member.fingerprint):
         # Only its size differs. The rollout of an edit changes that, but not what happens afterwards.
         if progress.state is State.ROLLING:
-            return False
+            is_revert = progress.good == progress.target and not progress.oldest
+            return is_revert and not was_created(member, progress)
         before = pool if is_rollback else good_version(context, progress)
-        return before is None or member.instance.size.lower() not in {
-            one.name.lower() for one in before.sizes
-        }
+        return (
+            before is None
+            or was_created(member, progress)
+            or member.instance.size.lower() not in {one.name.lower() for one in before.sizes}
+        )
     is_return = is_rollback or progress.good == progress.target
     is_older = (serial_of(member.name) or 0) < progress.before and versions.CHANGING not in (
         member.fingerprint or ""

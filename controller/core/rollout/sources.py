@@ -68,8 +68,16 @@ def _source(
         earlier_image_version=existing_version(context, good.template, progress.good_image),
         prefers_earlier=is_rollback
         or progress.has_failed
-        or progress.step < len(context.fleet.update.steps),
+        or _has_too_many(context, pool, progress),
     )
+
+
+def _has_too_many(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether more VMs have an unproven template than the step allows, or a scale-in would leave only those."""
+    if progress.step >= len(context.fleet.update.steps):
+        return False
+    new = len(members.updated(context, pool, progress))
+    return new > steps.allowed(context.fleet, pool, progress) or new >= pool.replicas
 
 
 def _allowed(

@@ -8,6 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.core.protection.data_disks import has_data_disks
+
 if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
 
@@ -45,6 +47,12 @@ def fleet_budget(fleet: Fleet) -> Budget:
         surge.number if is_number else sum(one.surge for one in pools),
         given.number if given and not given.is_percentage else sum(one.missing for one in pools),
     )
+
+
+def restarts_with_substitute(fleet: Fleet) -> bool:
+    """Whether another VM serves during an operation. A voting group, or a fleet with data disks, needs ``maxUnavailable`` for that."""
+    is_stateful = fleet.quorum is not None or has_data_disks(fleet)
+    return not is_stateful or fleet.update.max_unavailable is not None
 
 
 def _limited(fleet: Fleet, surge: int, missing: int) -> Budget:

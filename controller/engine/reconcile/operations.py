@@ -69,7 +69,7 @@ async def operate_members(
         return work, progress
     progress = await write_settled(work, progress)
     written = values.joined(progress.scale_set.tags, LEAVING) if progress.scale_set else None
-    is_recorded = work.plan.leaving in {None, written}
+    is_recorded, was_stopped = work.plan.leaving in {None, written}, progress.stopped
     # Otherwise a time that the mark has later was written by another process, which has sent the request.
     may_have_arrived = any(
         one.instance is None and isinstance(one.error, OutcomeUnknown) for one in progress.outcomes
@@ -78,17 +78,18 @@ async def operate_members(
         if is_recorded:
             progress = await _send(work, progress, step)
         else:
-            noted = (
-                _remember(work, progress, step.instance, step.action, None)
-                if may_have_arrived
-                else progress
-            )
+            noted = _doubt(work, progress, step) if may_have_arrived else progress
             progress = noted.with_outcomes(not_sent(Verb.OPERATE, step.instance, _NOT_RECORDED))
     if not is_recorded:
         return work, progress
-    return replace(
+    work = replace(
         work, plan=failed_requests.without_failed(work.plan, work.observed, progress.memory)
-    ), progress
+    )
+    if progress.stopped and not was_stopped:
+        # The next process would take the requests as made. Azure throttles scale sets separately from VMs.
+        progress = await write_settled(work, replace(progress, stopped=False))
+        progress = replace(progress, stopped=True)
+    return work, progress
 
 
 async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Progress:
@@ -130,6 +131,14 @@ def _remember(
         is_forbidden=isinstance(error, Forbidden | Locked),
     )
     return replace(progress, memory=memory_updates.after_request(progress.memory, subject, failure))
+
+
+def _doubt(work: ExecutionContext, progress: Progress, step: Operate) -> Progress:
+    """Remember that a request was not sent, although the scale set may have recorded it."""
+    now = work.clock.now
+    failure = FailedRequest(step.instance, step.action, at=now, until=now, is_doubtful=True)
+    memory = memory_updates.after_request(progress.memory, step.instance, failure)
+    return replace(progress, memory=memory)
 
 
 async def change_traffic(work: ExecutionContext, progress: Progress) -> Progress:
