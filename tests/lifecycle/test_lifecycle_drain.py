@@ -182,7 +182,7 @@ def test_cancelled_tombstone_continues_drains() -> None:
     assert web.serving == {vm(2), vm(3), vm(4)}
 
 
-@pytest.mark.parametrize("problem", [PoolProblem.WRITE_FORBIDDEN])
+@pytest.mark.parametrize("problem", [PoolProblem.WRITE_FORBIDDEN, PoolProblem.FORBIDDEN])
 @pytest.mark.slow(seconds=0.2)
 def test_older_role_cannot_stop_traffic(problem: PoolProblem) -> None:
     """Without rights for the backend pool, the fleet says so, and hooks, rollouts and scaling still work."""
