@@ -81,7 +81,12 @@ def _marks_decide(observed: Observed, plan: Plan) -> bool:
     marked = (one for one in plan.disruptions if one.stage is not Stage.PENDING)
     return any(
         one.instance not in plan.replacing or one.action is not Action.REPLACE for one in marked
-    ) or any(REPLACES in one.instance.tags for one in _victims(observed, plan))
+    ) or any(_is_substitute(observed, one) for one in _victims(observed, plan))
+
+
+def _is_substitute(observed: Observed, member: Member) -> bool:
+    """Whether a VM was created in place of another one that has stayed, so that a scale-in deletes it first."""
+    return member.instance.tags.get(REPLACES) in {one.name for one in observed.owned}
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
@@ -190,6 +195,7 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         one.name
         for one in observed.owned
         if one.name in scaled and _phase(observed, one) is Phase.RUNNING
+        if not _is_substitute(observed, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
     idle = [

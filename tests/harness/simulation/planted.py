@@ -17,6 +17,7 @@ from controller.engine.system.clock import WallClock
 from tests.harness.simulation.bugs import (
     azure_adapter,
     execution,
+    lifecycle,
     planning,
     reporting,
     request_rates,
@@ -40,6 +41,7 @@ BUGS: Mapping[str, Bug] = {
     **azure_adapter.BUGS,
     **serving_vms.BUGS,
     **wrong_assumptions.BUGS,
+    **lifecycle.BUGS,
 }
 """All bugs by name. planted.tsv has the number of seeds that each needed."""
 

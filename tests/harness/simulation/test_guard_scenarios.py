@@ -11,6 +11,7 @@ from controller.core.model.reasons import Prevented
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario
 from tests.harness.simulation.guard_scenarios_in_pass import DURING_PASS
+from tests.harness.simulation.lifecycle.guard_scenarios import WAITS
 from tests.harness.simulation.options import draw
 from tests.harness.simulation.planted import BUGS
 from tests.harness.simulation.world import failure_report, simulate
@@ -42,6 +43,18 @@ def check(scenario: GuardScenario, event: str) -> None:
 def test_every_reason_blocks_a_change(reason: Prevented) -> None:
     """Every reason to block a change occurs, and the fleet converges afterwards."""
     check(PREVENTED[reason], f"prevented {reason}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", WAITS)
+def test_every_reason_delays_a_disruption(name: str) -> None:
+    """Every reason for which a disruption waits occurs, and all work ends afterwards."""
+    scenario = WAITS[name]
+    result = simulate(0, scenario.options, scenario.script)
+    assert result.ok, failure_report(result)
+    seen = result.record.sometimes
+    assert [one for one in scenario.reasons if not seen[f"waits for {one}"]] == []
+    assert seen["ended with all work done"]
 
 
 @pytest.mark.slow
@@ -81,7 +94,8 @@ def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
 
 def test_every_guard_has_a_scenario() -> None:
     """Every reason and every guard has a scenario."""
-    assert set(Prevented) - set(PREVENTED) == {Prevented.APPROVAL}
+    waited_for = {reason for one in WAITS.values() for reason in one.reasons}
+    assert set(Prevented) - set(PREVENTED) - waited_for == {Prevented.APPROVAL}
     assert set(FreezeReason) - set(FROZEN) == {FreezeReason.NOT_READ_YET}
     covered = {*DURING_PASS, *IN_RANDOM_RUNS}
     assert {*WORDS, *CODES} <= covered

@@ -52,6 +52,15 @@ FOUND_BY = {
     "old-pool-deleted-first": 0,
     "lost-pool-needs-no-approval": 0,
     "switched-off-fleet-deleted": 0,
+    "floor-ignored": 0,
+    "one-substitute-for-two": 0,
+    "budget-ignored": 0,
+    "drain-skipped": 0,
+    "traffic-not-restored": 0,
+    "operation-repeated": 0,
+    "stopped-vm-replaced": 3,
+    "windows-ignored": 0,
+    "bake-time-never-ends": 0,
     **dict.fromkeys(wrong_assumptions.BUGS, 0),
 }
 """The seed that found each bug last."""

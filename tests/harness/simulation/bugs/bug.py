@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import itertools
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from tests.harness.simulation.lifecycle.drawing import draw_lifecycle
 from tests.harness.simulation.options import Fault, Options
 
 if TYPE_CHECKING:
+    from tests.harness.simulation.lifecycle.settings import Lifecycle
     from tests.harness.simulation.world import Script
+
+_WORLDS_PER_SEED = 10_000
 
 Patch: TypeAlias = tuple[Any, str, Any]
 """An object, the name of one of its attributes, and the value that replaces it."""
@@ -21,16 +26,21 @@ class Search:
     """Options of the runs in which a bug is searched, for bugs that show too rarely in ordinary runs.
 
     ``faults`` and ``overrides`` replace what the seed draws, within the range that can be drawn. ``exclusive``: no
-    faults besides these. ``options`` replaces everything except the seed.
+    faults besides these. ``options`` replaces everything except the seed. ``lifecycle`` selects among random
+    lifecycle worlds instead.
     """
 
     faults: Mapping[Fault, float] = field(default_factory=dict)
     overrides: Mapping[str, Any] = field(default_factory=dict)
     exclusive: bool = False
     options: Options | None = None
+    lifecycle: Callable[[Lifecycle], bool] | None = None
 
     def apply(self, drawn: Options) -> Options:
         """Return the options for a seed."""
+        if self.lifecycle is not None:
+            worlds = map(draw_lifecycle, itertools.count(drawn.seed * _WORLDS_PER_SEED))
+            return next(one for one in worlds if one.lifecycle and self.lifecycle(one.lifecycle))
         if self.options is not None:
             return replace(self.options, seed=drawn.seed)
         faults = {} if self.exclusive else drawn.faults

@@ -94,13 +94,14 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
 
 def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
-    if one.reason not in REPLACED:
+    by_person = any(mark.stays_drained for mark in one.marks)
+    if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
         return limits.wanted - (pool is None and len(one.fleet.pools) > 1)
     actions = {mark.action for mark in one.marks} if one.action is Action.DRAIN else {one.action}
     is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
-    if not has_substitute:
+    if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
@@ -192,6 +193,16 @@ def _in_progress(truth: LifecycleChecker, one: Disruption) -> list[InstanceRecor
     return found
 
 
+def _being_updated(one: Disruption) -> set[str]:
+    """Return the other VMs that are in the middle of a change in place."""
+    return {
+        name
+        for name, vm in one.moments[-1].vms.items()
+        if name != one.vm.name and ">" in vm.tags.get(tags.TEMPLATE, "")
+        if all(_is_working(moment.marks.get(name)) for moment in one.moments)
+    }
+
+
 def _is_working(mark: Mark | None) -> bool:
     if mark is None or mark.waits or mark.restoring or mark.is_by_person or mark.stays_drained:
         return False
@@ -199,28 +210,28 @@ def _is_working(mark: Mark | None) -> bool:
 
 
 def _begins(one: Disruption) -> bool:
-    """Whether the request takes a serving VM out of service, for work that counts against the budget."""
+    """Whether the request takes a serving VM out of service or changes it, for work that counts against the budget."""
     is_serving = all(one.vm.name in moment.serving for moment in one.moments)
     is_work = one.reason in REPLACED and all(map(_is_working, one.marks))
-    return is_work and one.was_healthy and is_serving and one.action is not Action.UPDATE
+    return is_work and one.was_healthy and is_serving
 
 
 def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
-    """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are out of service at a time, for all reasons together."""
-    others = [vm.name for vm in _in_progress(truth, one)] if _begins(one) else []
-    if not others:
+    """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
+    others = sorted({vm.name for vm in _in_progress(truth, one)} | _being_updated(one))
+    if not (others and _begins(one)):
         return
     # A drain that began under an earlier spec is completed.
     specs = truth.world.specs_of(one.fleet.ref) if one.fleet.drain else [one.fleet]
     limits = [limits_of(spec, None) for spec in specs]
     budget = 1 if one.fleet.quorum else max(found.surge + found.missing for found in limits)
     if len(others) >= budget:
-        yield f"{one}: {others} are out of service, and the budget is {budget}"
+        yield f"{one}: {others} are disrupted, and the budget is {budget}"
 
 
 def one_zone_at_a_time(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     """I11: no serving VM is taken out of service while one in another zone is."""
-    others = _in_progress(truth, one) if _begins(one) else []
+    others = _in_progress(truth, one) if _begins(one) and one.action is not Action.UPDATE else []
     elsewhere = [vm.name for vm in others if vm.zone != one.vm.zone]
     if elsewhere and one.vm.name in truth.disrupted:
         yield f"{one}: {elsewhere} in another zone are out of service"

@@ -33,7 +33,7 @@ FAULTS = (*_BY_CHANCE, *_BY_RATE)
 """The faults of lifecycle worlds, besides those of the Azure adapter."""
 _RATE_FACTOR = 3.0
 """Faults last minutes, so those with a rate per hour come more often than in other runs."""
-_ARM_SHARE, _LARGE_SHARE = 1 / 200, 1 / 200
+_ARM_SHARE, _LARGE_SHARE = 1 / 200, 1 / 400
 
 _EDITS = {
     Event.GOOD_IMAGE: 8,
@@ -78,11 +78,11 @@ def draw_lifecycle(seed: int, *, arm: bool = False, large: bool = False) -> Opti
     rng = random.Random(f"lifecycle {seed}")
     arm, large = rng.random() < _ARM_SHARE or arm, rng.random() < _LARGE_SHARE or large
     coordination = rng.choices(list(Coordination), weights=(17, 1, 2))[0]
-    seconds = rng.choice([240.0, 360.0, 600.0])
+    seconds = rng.choice([240.0, 300.0, 480.0])
     events = _events(rng, seconds)
     kinds = {event for _, event in events}
     closed = _closed(rng) if rng.random() < 0.12 else None
-    size = rng.choices([1, 2, 3, 4, 5, 8], weights=(14, 34, 32, 12, 5, 3))[0]
+    size = rng.choices([1, 2, 3, 4, 5, 8], weights=(17, 40, 29, 9, 3.5, 1.5))[0]
     size = rng.choice([16, 40]) if large else size
     return Options(
         seed=seed,
@@ -105,7 +105,7 @@ def draw_lifecycle(seed: int, *, arm: bool = False, large: bool = False) -> Opti
             events=events,
             closed=closed,
             hooks=rng.choice(list(Hooks)),
-            pace=rng.choices([0.0, 20.0, 60.0], weights=(1, 4, 45))[0],
+            pace=rng.choices([0.0, 20.0, 60.0], weights=(1, 2, 47))[0],
             people_return=rng.random() < 0.4,
             replicas=size,
         ),

@@ -12,7 +12,7 @@ from controller.spec.values import Action, OnFailure
 from providers.simulated.model.lifecycle import Phase
 from providers.simulated.model.scenario import TemplateOutcome
 from tests.harness.simulation.lifecycle.settings import Event
-from tests.harness.simulation.lifecycle.truth import pool_of, version_in, version_of
+from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -48,7 +48,11 @@ def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tup
         vms = {name: one for name, one in now.vms.items() if pool_of(fleet, one) is pool}
         progress = now.rollout(pool)
         if progress is None or (progress.state is State.ROLLING and _can_prove(pool, vms, left)):
-            yield "I35", f"the rollout of {fleet.name} has not ended: {progress and progress.text}"
+            invariant = "I36" if _outcomes(world, version_in(pool)) else "I35"
+            yield (
+                invariant,
+                f"the rollout of {fleet.name} has not ended: {progress and progress.text}",
+            )
             continue
         for name in sorted(vms.keys() - left):
             version = version_of(vms[name])
@@ -96,6 +100,8 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
     outcomes = {found for one in broken for found in _outcomes(world, version_of(one))}
     if outcomes and (world.has_proven_bad_template or fleet.ref.name in world.checker.wiped):
         return "no working template is on record"
+    if fleet.quorum and fleet.replicas == 1 and not limits_of(fleet, None).surge and now.marks:
+        return "the only voter and no surge"
     for name, mark in now.marks.items():
         if name in now.vms and mark.reason is Reason.ASKED and mark.action is not Action.REPLACE:
             is_needed = pool_of(fleet, now.vms[name]).replicas == 1
@@ -126,7 +132,11 @@ def says_why(world: LifecycleWorld, fleet: Fleet) -> bool:
         plan, history = state.report and state.report.plan, state.condition_history
         if plan and history:
             ready = history.condition("Ready")
-            unended = [one for one in plan.rollouts if one.state in {"Rolling", "Paused"}]
+            unended = [
+                one
+                for one in plan.rollouts
+                if one.state in {"Rolling", "Paused"} and (one.outdated or one.proving)
+            ]
             waiting = {one.pool for one in plan.disruptions if one.waits}
             is_named = all(one.waits or one.pool in waiting or not one.desired for one in unended)
             if is_named and (unended or waiting or ready.status is not ConditionStatus.TRUE):

@@ -1,0 +1,143 @@
+"""Bugs in rollouts, drains, repairs and operations. They are searched for in lifecycle worlds."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from controller.core.candidates import operations, outdated, table
+from controller.core.model.tags import DISRUPTIONS
+from controller.core.replace import drain, mark_updates, marking, replacement
+from controller.core.replace.floor import Floor
+from controller.core.rollout import failures, steps
+from controller.core.safety import disruption_blockers
+from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.planning import NO_GUARD
+from tests.harness.simulation.lifecycle.settings import Event
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from tests.harness.simulation.lifecycle.settings import Lifecycle
+
+
+def _worlds(*events: Event, having: str = "", replicas: int = 1) -> Search:
+    """Search in the random worlds with exactly these events, a word in their blocks, and at least this many VMs."""
+
+    def fits(one: Lifecycle) -> bool:
+        has_events = not events or set(events) == {event for _, event in one.events}
+        return has_events and having in str(one.blocks) and one.replicas >= replicas
+
+    return Search(lifecycle=fits)
+
+
+def _deletes_two_at_once(one: Lifecycle) -> bool:
+    update = one.blocks["update"]
+    has_two = update.get("maxSurge") == update.get("maxUnavailable") == 1 and not update["steps"]
+    is_rollout = [event for _, event in one.events] == [Event.GOOD_IMAGE]
+    return has_two and is_rollout and "drain" not in one.blocks and one.replicas > 1
+
+
+def _nothing(*_: Any) -> None:
+    """Find no obstacle."""
+
+
+def _drained_at_once(context: Any, one: Any, mark: Any) -> Any:
+    """Wait until connections are stopped, but not for the timeout or the hooks."""
+    mark, state = _draining(context, one, mark)
+    return mark, state if state.step else drain.DrainState()
+
+
+def _with_time_of_pass(outcomes: Any) -> None:
+    _update_marks(outcomes)
+    outcomes.draft.records = {**outcomes.draft.records, DISRUPTIONS: str(outcomes.context.now)}
+
+
+_update_marks = mark_updates.update_marks
+_draining = drain.draining
+_ROLLOUTS = _worlds(Event.GOOD_IMAGE, replicas=3)
+_DRAINS = _worlds(Event.GOOD_IMAGE, having="drain")
+
+BUGS: Mapping[str, Bug] = {
+    "floor-ignored": Bug(
+        "a marked VM is taken out of service before its substitute serves",
+        ((Floor, "shortage", _nothing), NO_GUARD),
+        _worlds(Event.BAD_IMAGE, having="'maxUnavailable': 0"),
+    ),
+    "surge-unlimited": Bug(
+        "every marked VM gets a substitute, whatever maxSurge says",
+        (
+            (
+                marking,
+                "substituted",
+                lambda context: {
+                    one.member.name: one.candidate.reason for one in marking.select(context).active
+                },
+            ),
+            NO_GUARD,
+        ),
+        _worlds(Event.GOOD_IMAGE, having="'maxUnavailable': 1", replicas=3),
+    ),
+    "one-substitute-for-two": Bug(
+        "VMs that a pass deletes are not subtracted, so that one new VM replaces two",
+        ((replacement._Advancer, "_take", _nothing), NO_GUARD),
+        Search(lifecycle=_deletes_two_at_once),
+    ),
+    "young-vms-expire": Bug(
+        "every VM is replaced as expired, whatever its age",
+        ((outdated, "expires_at", lambda member, _: member.instance.created_at),),
+        _worlds(having="expireAfterDays"),
+    ),
+    "budget-ignored": Bug(
+        "any number of VMs is marked at a time",
+        ((marking._Places, "_in_budget", _nothing), NO_GUARD),
+        _worlds(Event.GOOD_DATA, replicas=3),
+    ),
+    "zones-disrupted-together": Bug(
+        "VMs in several zones are taken out of service at a time",
+        ((Floor, "other_work", _nothing), NO_GUARD),
+        _worlds(Event.GOOD_IMAGE, having="drain", replicas=3),
+    ),
+    "drain-skipped": Bug(
+        "VMs are deleted without a drain",
+        ((drain, "is_needed", lambda *_: False), NO_GUARD),
+        _DRAINS,
+    ),
+    "drain-cut-short": Bug(
+        "a drain waits neither for its hooks nor for its timeout",
+        ((drain, "draining", _drained_at_once), NO_GUARD),
+        _DRAINS,
+    ),
+    "traffic-not-restored": Bug(
+        "a VM that has been restarted stays out of its load balancer",
+        ((drain, "restoring", lambda *_: drain.DrainState()),),
+        _worlds(Event.RESTART, having="drain", replicas=2),
+    ),
+    "operation-repeated": Bug(
+        "the record of how far an operation is, is never read",
+        ((operations, "read_operations", lambda _: {}),),
+        _worlds(Event.OPERATION),
+    ),
+    "stopped-vm-replaced": Bug(
+        "a VM that a person has stopped is treated like any other",
+        ((disruption_blockers, "switched_off", _nothing), NO_GUARD),
+        _worlds(Event.GOOD_IMAGE, Event.DEALLOCATE),
+    ),
+    "windows-ignored": Bug(
+        "VMs are replaced while the windows are closed",
+        ((table, "_in_window", lambda _, one: one),),
+        _worlds(Event.GOOD_IMAGE, having="windows"),
+    ),
+    "bake-time-never-ends": Bug(
+        "a rollout waits in its first step for ever", ((steps, "baked_at", _nothing),), _ROLLOUTS
+    ),
+    "failures-not-counted": Bug(
+        "a bad template is never rolled back",
+        ((failures, "after_failures", lambda _context, _pool, progress: progress),),
+        _worlds(Event.BAD_IMAGE),
+    ),
+    "records-rewritten": Bug(
+        "each pass writes a record of the scale set again",
+        ((mark_updates, "update_marks", _with_time_of_pass),),
+        _ROLLOUTS,
+    ),
+}
