@@ -1,0 +1,156 @@
+"""Drains and requests for single VMs while other things happen to the fleet."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.spec.values import Action
+from providers.simulated.model.scenario import (
+    ForeignEdit,
+    ForeignInstance,
+)
+from providers.simulated.region_file import encode
+from tests.cli.command_line import Shell
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+HOOK = {"hooks": ["consul"], "timeoutMinutes": 10}
+WAIT = {**HOOK, "onFailure": "Wait"}
+ONE_ZONE = {"zones": ["1"]}
+RESTART = {"id": "restart-1", "do": "Restart", "members": [vm(1)]}
+
+
+def never_drained(call: HookCall) -> HookResult:
+    return HookResult.DONE if call.phase is HookPhase.CANCEL else HookResult.PENDING
+
+
+def fails_the_probe(web: RunningFleet, answer: HookResult) -> None:
+    """Define a hook that makes the health endpoint of a VM fail until its drain is cancelled."""
+
+    def consul(call: HookCall) -> HookResult:
+        if call.phase is HookPhase.CANCEL:
+            web.scenario(unhealthy=())
+            return HookResult.DONE
+        web.region.make_unhealthy(call.member)
+        return answer
+
+    web.hooks.scripts["consul"] = consul
+
+
+def test_failed_probe_ends_no_drain() -> None:
+    """A VM whose hook makes its probe fail is not deleted while the hook answers pending."""
+    web = RunningFleet(drain=WAIT)
+    fails_the_probe(web, HookResult.PENDING)
+    web.edit(replicas=2)
+    web.run(15)
+    assert (len(web.sent("drain")), web.sent("delete")) == (1, [])
+
+
+def test_hook_is_cancelled_before_health_returns() -> None:
+    """A restart ends although the VM is healthy only after its drain hook was cancelled."""
+    web = RunningFleet(replicas=2, drain=HOOK)
+    fails_the_probe(web, HookResult.DONE)
+    web.edit(operations=[RESTART])
+    web.converge(30)
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+@pytest.mark.parametrize("hooks", [["consul"], []])
+def test_late_pass_shortens_no_drain(hooks: list[str]) -> None:
+    """The timeout of a drain runs from when connections are stopped, however long after the mark that is."""
+    web = RunningFleet({"consul": never_drained}, drain={**HOOK, "hooks": hooks})
+    web.edit(replicas=2)
+    web.one_pass()
+    web.skip(15)
+    web.new_process()
+    web.until(lambda: web.sent("delete"))
+    drained, deleted = web.sent("drain", "delete")
+    assert deleted.minute - drained.minute >= 9
+
+
+def test_removed_hook_is_cancelled() -> None:
+    """If the edit that added a hook and began a drain is undone, the hook is called to cancel the drain."""
+    web = RunningFleet({"consul": never_drained})
+    web.edit(replicas=2, drain=HOOK)
+    web.until(lambda: web.hooks.called)
+    web.edit(replicas=3, drain=None)
+    web.converge()
+    assert web.hooks.called[-1].call.phase is HookPhase.CANCEL
+
+
+def test_single_voter_is_replaced_with_drain() -> None:
+    """A voting group of one with ``drain`` completes a replacement."""
+    web = RunningFleet(replicas=1, quorum={}, update=quick(0), drain={"timeoutMinutes": 1})
+    web.edit(NEW)
+    web.converge(40)
+    assert web.kinds(vm(1)) == ["drain", "delete"]
+
+
+def test_drained_vm_outlasts_lost_pool() -> None:
+    """A VM that a person has drained stays so after its pool was missing from the spec for a moment."""
+    spec = pools(front=1, db=2)
+    spec["pools"][1]["sizes"] = ["Standard_D4s_v5"]
+    web = RunningFleet(**spec)
+    web.missing = 1
+    web.ask(vm(3), action=Action.DRAIN)
+    web.run(3)
+    for kept in (spec["pools"][:1], spec["pools"]):
+        web.edit(pools=kept)
+        web.run(3)
+    assert web.kinds(vm(3)) == ["drain"]
+
+
+def test_running_vm_is_not_started() -> None:
+    """A request to start a VM that runs neither drains nor starts it."""
+    web = RunningFleet(replicas=1, drain={"timeoutMinutes": 10})
+    web.ask(vm(1), action=Action.START)
+    web.converge(5)
+    assert (web.requests, web.marks) == ([], {})
+
+
+def test_protected_vm_is_not_reimaged() -> None:
+    """A request to reimage a VM with instance protection waits."""
+    web = RunningFleet()
+    web.missing = 1
+    web.scenario(foreign_edits=(ForeignEdit(web.region.clock.elapsed + 1, vm(1), protected=True),))
+    web.skip(1)
+    web.ask(vm(1), action=Action.REIMAGE)
+    web.run(5)
+    assert (web.requests, "Protected" in web.waits) == ([], True)
+
+
+def test_adopted_name_may_begin_with_digit() -> None:
+    """An adopted VM with a name such as ``1db`` is replaced on request."""
+    web = RunningFleet(replicas=2)
+    web.scenario(
+        foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "1db", zone="3"),)
+    )
+    web.skip(3)
+    web.edit(replicas=3, adopt=["1db"])
+    web.run(2)
+    web.ask("1db")
+    web.until(lambda: web.sent("delete"), 20)
+    assert web.names("delete") == ["1db"]
+
+
+def test_many_requests_do_not_block_themselves() -> None:
+    """A replacement begins although the requests that wait fill most of the tag."""
+    web = RunningFleet(replicas=190)
+    web.ask(*web.vms)
+    web.until(lambda: web.marks, 2)
+
+
+def test_wait_ends_after_requested_restart(tmp_path: Path) -> None:
+    """Without a daemon, ``wait`` succeeds when a VM that ``restart`` has restarted serves again."""
+    web, shell = RunningFleet(), Shell(tmp_path)
+    shell.write("web.yaml", web.text)
+    shell.write("region.json", encode(web.region))
+    where = ("--specs", "web.yaml", "--state", "region.json")
+    for command in (("restart", f"web/{vm(1)}"), ("wait", "web")):
+        result = shell.run(*command, *where)
+        assert result.code == 0, result

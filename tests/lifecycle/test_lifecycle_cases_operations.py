@@ -1,0 +1,234 @@
+"""Operations, maintenance and repair while other things happen to the fleet."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from controller.engine.reconcile.reconciler import apply_plan
+from controller.spec.values import Action
+from providers.base import PowerOperation, Priority, TrafficChange
+from providers.simulated.model.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+    CreationFault,
+    CreationOutcome,
+    Cure,
+)
+from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
+
+RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
+PATCHES = {"id": "kernel-12", "do": "InstallPatches", "members": "all"}
+ZONES = {"zones": ["1", "2", "3"]}
+ONE_ZONE = {"zones": ["1"]}
+A_DAY = 25 * 60
+
+
+def single_passes(web: RunningFleet, count: int, minutes: float) -> None:
+    """Run ``reconcile`` from cron."""
+    for _ in range(count):
+        web.new_process()
+        web.one_pass()
+        web.skip(minutes)
+
+
+def test_second_substitute_is_deleted_too() -> None:
+    """If the creation of a substitute fails, the next one is deleted after the operation, and no original VM."""
+    web = RunningFleet()
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED),))
+    web.edit(operations=[RESTART])
+    web.converge()
+    assert (web.serving, len(web.sent("create")) > 1) == ({vm(1), vm(2), vm(3)}, True)
+
+
+def test_restart_deletes_no_outdated_vm() -> None:
+    """With ``replace: Never``, an operation does not keep its substitute instead of a VM with an earlier template."""
+    web = RunningFleet(replicas=2, update=quick(replace="Never"))
+    web.edit(NEW, operations=[RESTART])
+    web.until(lambda: web.sent("delete"))
+    assert web.names("delete") == [vm(3)]
+
+
+def test_maintenance_deletes_no_older_vm() -> None:
+    """Platform maintenance does not replace a VM that differed from the spec before ``update`` was added."""
+    web = RunningFleet(replicas=2)
+    web.edit(NEW, update=quick())
+    web.region.offer_maintenance(vm(2))
+    web.until(lambda: web.sent("delete"))
+    assert web.names("delete") == [vm(3)]
+
+
+def test_repair_hides_no_broken_operation() -> None:
+    """With ``repair``, an operation that breaks its first VM still stops there."""
+    web = RunningFleet(repair={"actions": ["Replace"], "graceMinutes": 1}, update=quick())
+    for name in web.vms:
+        web.region.make_unhealthy(name, after_restart=True)
+    web.edit(operations=[RESTART])
+    web.run(30)
+    assert (web.names("restart"), web.sent("delete")) == ([vm(1)], [])
+
+
+def test_two_processes_restart_once() -> None:
+    """If two processes plan the same restart, the one whose write is refused does not send it later."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.edit(operations=[{**RESTART, "members": [vm(1)]}])
+    web.one_pass()
+    for planned in [web.preview(), web.preview()]:
+        assert planned.plan.operations
+        clock = web.region.clock
+        done = apply_plan(web.fleet, planned, web.provider, clock, services=web.services)
+        web.memory = asyncio.run(done).memory
+    web.converge()
+    assert web.names("restart") == [vm(1)]
+
+
+def test_unhealthy_vm_stops_no_operation() -> None:
+    """An operation does not wait for an old unhealthy VM whose own turn comes later."""
+    web = RunningFleet(placement=ONE_ZONE)
+    web.missing = 1
+    web.region.make_unhealthy(vm(3))
+    web.skip(A_DAY)
+    web.run(12)
+    web.edit(operations=[RESTART])
+    web.until(lambda: vm(1) in web.names("restart"), 20)
+
+
+def test_vm_without_traffic_stops_no_rollout() -> None:
+    """A rollout does not wait for a VM that a person has taken out of the load balancer."""
+    web = RunningFleet(placement=ONE_ZONE, update=quick(0), drain={"timeoutMinutes": 1})
+    web.missing = 1
+    (backend,) = template()["network"]["loadBalancerBackendPools"]
+    resources = web.last.observed.members[2].instance.resources
+    change = TrafficChange(backend, stop={vm(3): resources}, restore={})
+    web.region.change_traffic(web.fleet.ref, change)
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"), 30)
+
+
+def test_request_loses_no_operation() -> None:
+    """A VM that a person restarts while it waits for patches gets them afterwards."""
+    web = RunningFleet(replicas=2)
+    web.missing = 1
+    web.edit(operations=[PATCHES])
+    web.run(1)
+    web.ask(vm(2), action=Action.RESTART)
+    web.converge()
+    assert sorted(web.names("installPatches")) == [vm(1), vm(2)]
+
+
+def test_operation_outlasts_a_merge() -> None:
+    """An operation that was missing from the spec for a minute is made once on each VM."""
+    web = RunningFleet(replicas=2)
+    for operations in ([RESTART], None, [RESTART]):
+        web.edit(operations=operations)
+        web.run(1)
+    web.converge()
+    assert sorted(web.names("restart")) == [vm(1), vm(2)]
+
+
+def test_held_vm_stops_no_later_operation() -> None:
+    """The other VMs get a second operation while a VM on hold still waits for the first."""
+    web = RunningFleet(replicas=2)
+    web.hold(vm(1))
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.sent("restart"))
+    web.edit(operations=[RESTART, PATCHES])
+    web.until(lambda: web.sent("installPatches"), 30)
+    assert web.kinds(vm(1)) == []
+
+
+def test_operation_goes_by_serial_number() -> None:
+    """VMs are restarted in the order of their numbers, whatever their zones."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.edit(operations=[RESTART])
+    web.converge()
+    assert web.names("restart") == [vm(1), vm(2)]
+
+
+@pytest.mark.parametrize("failure", [CallFailure.FORBIDDEN])
+def test_single_passes_repeat_refused_operation(failure: CallFailure) -> None:
+    """An operation that Azure has refused is requested again, also by a new process."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.scenario(failures=(CallFault(Call.OPERATE, failure, instance=vm(1)),))
+    web.edit(operations=[PATCHES])
+    single_passes(web, 10, minutes=15)
+    assert sorted(web.names("installPatches")) == [vm(1), vm(2)]
+
+
+def test_single_passes_repair() -> None:
+    """Repair restarts an unhealthy VM after the grace period, also if each pass is made by a new process."""
+    web = RunningFleet(placement=ONE_ZONE, repair={})
+    web.region.make_unhealthy(vm(1), cured_by=Cure.RESTART)
+    single_passes(web, 5, minutes=15)
+    assert web.kinds(vm(1)) == ["restart"]
+
+
+def test_single_passes_replace_beside_unhealthy_vm() -> None:
+    """A requested replacement ends although another VM has long been unhealthy, also if each pass is a new process."""
+    web = RunningFleet(placement=ONE_ZONE)
+    web.missing = 1
+    web.region.make_unhealthy(vm(3))
+    web.skip(A_DAY)
+    web.ask(vm(1))
+    single_passes(web, 7, minutes=60)
+    assert web.names("delete") == [vm(1)]
+
+
+def test_failed_start_deletes_no_vm() -> None:
+    """Repair does not replace a deallocated VM for which Azure had no capacity when a person started it."""
+    web = RunningFleet(placement=ONE_ZONE, repair={"graceMinutes": 1})
+    web.skip(A_DAY)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(3)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.ask(vm(1), action=Action.START)
+    web.run(40)
+    assert (set(web.kinds(vm(1))), web.sent("create")) == ({"start"}, [])
+
+
+def test_request_deletes_nothing_outside_window() -> None:
+    """A restart of another VM does not delete a VM that waits for the next window with its substitute."""
+    web = RunningFleet(update=quick())
+    web.missing = 1
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit(update=quick(windows={"allow": [{"from": "18:00", "until": "20:00"}]}))
+    web.run(5)
+    (other, _) = sorted({vm(1), vm(2), vm(3)} - web.marks.keys())
+    web.ask(other, action=Action.RESTART)
+    web.run(8)
+    assert (web.names("restart"), web.sent("delete")) == ([other], [])
+
+
+def test_repair_of_substitute_creates_no_more() -> None:
+    """While repair restarts a substitute that never serves, no further substitutes are created."""
+    web = RunningFleet(repair={"graceMinutes": 5})
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.ask(vm(1))
+    web.run(20)
+    assert (web.names("create"), web.sent("delete")) == ([vm(4)], [])
+
+
+def test_undone_exclusion_deletes_the_substitute() -> None:
+    """If a zone is no longer excluded when the substitute of its VM exists, the VM stays."""
+    web = RunningFleet(rebalance={"cooldownMinutes": 1})
+    web.edit(placement={**ZONES, "exclude": ["3"]})
+    web.until(lambda: web.sent("create"))
+    web.edit(placement=ZONES)
+    web.until(lambda: web.sent("delete"))
+    assert web.names("delete") == [vm(4)]
+
+
+def test_return_to_spot_ends_at_refusal() -> None:
+    """An attempt to return to Spot ends with the first VM for which Azure has no capacity."""
+    web = RunningFleet(rebalance={"returnToSpot": True, "cooldownMinutes": 30})
+    web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+    web.edit(spot={"evictionPolicy": "Delete"})
+    web.until(lambda: web.sent("create"))
+    web.run(15)
+    assert (len(web.sent("create")), web.marks) == (1, {})

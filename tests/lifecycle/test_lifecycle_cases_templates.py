@@ -1,0 +1,286 @@
+"""Which template a VM gets, and which VMs a rollout or a rollback may change."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controller.core.model import tags
+from controller.core.report.step_reasons import reasons_of
+from providers.base import TagChange
+from providers.simulated.model.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    RefusedChange,
+)
+from tests.harness.builders import SUBSCRIPTION
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
+
+IDENTITIES = (
+    f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg"
+    "/providers/Microsoft.ManagedIdentity/userAssignedIdentities"
+)
+LARGE = "Standard_D8s_v5"
+DISK = {"lun": 0, "sizeGiB": 64}
+REPLACE_SOON = {"actions": ["Replace"], "graceMinutes": 1}
+
+
+def with_data(text: str, image: str = OLD) -> dict[str, Any]:
+    return template(image, userData={"inline": text})
+
+
+def user_data(web: RunningFleet) -> list[str]:
+    return [base64.b64decode(one.document.get("userData", "")).decode() for one in web.vms.values()]
+
+
+def pool(name: str, replicas: int, found: dict[str, Any]) -> dict[str, Any]:
+    return {"name": name, "replicas": replicas, "sizes": SIZES, "template": found}
+
+
+def resize(web: RunningFleet, name: str, size: str) -> None:
+    web.region.world.store(replace(web.region.vm(name), size=size))
+
+
+def test_rolled_back_pools_keep_their_identities() -> None:
+    """If two pools differ only in their identities, a VM that is created after a rollback gets that of its own pool."""
+
+    def both(image: str, replicas: int) -> list[dict[str, Any]]:
+        return [
+            pool(one, replicas, template(image, identity={"userAssigned": [f"{IDENTITIES}/{one}"]}))
+            for one in ("front", "admin")
+        ]
+
+    web = RunningFleet(update=quick(), **pools() | {"pools": both(OLD, 1)})
+    web.edit(pools=both(NEW, 1))
+    web.command("undo")
+    web.edit(pools=both(NEW, 2))
+    web.until(lambda: len(web.serving) == 4)
+    found = [(one.pool, *one.instance.identity_ids) for one in web.preview().observed.members]
+    assert web.images == {OLD: 4}
+    assert sorted((name, identity.rpartition("/")[2]) for name, identity in found) == [
+        *[("admin", "admin")] * 2,
+        *[("front", "front")] * 2,
+    ]
+
+
+def test_respelling_keeps_vms_of_earlier_release() -> None:
+    """VMs whose fingerprint is that of the exact spelling are not reported as outdated when a default is left out."""
+    web = RunningFleet(update=quick(), template=template(security={"encryptionAtHost": False}))
+    exact = web.fleet.pools[0].template.exact_fingerprint
+    for name in web.vms:
+        web.by_hand(name, TagChange({tags.TEMPLATE: exact}))
+    web.run(2)
+    web.edit(template=template())
+    assert web.fleet.pools[0].template.exact_fingerprint != exact
+    web.run(5)
+    assert (web.requests, web.plan.notes, web.last.converged) == ([], (), True)
+
+
+@pytest.mark.parametrize("disks", [[{**DISK, "deleteOption": "Detach"}], None])
+def test_rollout_keeps_existing_data_disks(disks: list[dict[str, Any]] | None) -> None:
+    """A rollout does not delete VMs with their data disks, although the edited spec detaches its disks or has none."""
+    web = RunningFleet(replicas=2, template=template(dataDisks=[DISK]))
+    web.edit(update=quick(), template=template(dataDisks=disks))
+    web.run(1)
+    web.edit(template=template(NEW, dataDisks=disks))
+    web.run(15)
+    assert web.sent("delete") == []
+    assert "data disks would be deleted" in web.said
+
+
+def test_repair_keeps_existing_data_disks() -> None:
+    """Repair deletes a VM with its data disk only after ``dataDisks: Discard``, whatever the spec says of new disks."""
+    web = RunningFleet(template=template(dataDisks=[DISK]))
+    web.edit(template=template(dataDisks=[{**DISK, "deleteOption": "Detach"}]), repair=REPLACE_SOON)
+    web.region.make_unhealthy(vm(1))
+    web.run(20)
+    assert web.sent("delete") == []
+    web.edit(update={"dataDisks": "Discard"})
+    web.until(lambda: vm(1) in web.names("delete"), 20)
+
+
+def test_resized_vm_stays_after_rollout() -> None:
+    """A VM that a person resizes after a rollout has ended is not replaced."""
+    web = RunningFleet(replicas=1, update=quick(0))
+    web.edit(NEW)
+    web.converge()
+    web.forget()
+    resize(web, vm(2), LARGE)
+    web.run(10)
+    assert web.requests == []
+
+
+@pytest.mark.parametrize("way_back", ["undo", "edit"])
+def test_way_back_leaves_older_vms(way_back: str) -> None:
+    """Undoing a rollout does not replace the VMs that differed from the spec before ``update`` was added."""
+    web = RunningFleet()
+    web.edit(NEW, update=quick(30))
+    web.run(1)
+    web.edit("3.0.0")
+    web.until(lambda: web.sent("delete"))
+    if way_back == "undo":
+        web.command("undo")
+    else:
+        web.edit(NEW)
+    web.run(20)
+    assert (web.names("delete")[1:], web.images["3.0.0"]) == ([vm(4)], 0)
+
+
+def test_restart_retries_only_the_failed_pool() -> None:
+    """After the rollback of one pool, ``rollout restart`` does not replace the VMs of the other."""
+    web = RunningFleet(update=quick(0), **pools(front=1, db=1))
+    web.edit(pools=[pool("front", 1, template(NEW)), pool("db", 1, template())])
+    web.command("undo")
+    web.run(1)
+    web.command("restart")
+    web.converge()
+    assert (web.names("delete"), web.images) == ([vm(1)], {OLD: 1, NEW: 1})
+
+
+def test_undo_takes_only_the_latest_edit() -> None:
+    """``rollout undo`` does not undo an earlier change in place of another pool."""
+    front, db = pool("front", 1, with_data("A")), pool("db", 1, with_data("A"))
+    web = RunningFleet(update=quick(0), **pools() | {"pools": [front, db]})
+    web.missing = 1
+    for edited in (db, front):
+        edited["template"] = with_data("B")
+        web.edit()
+        web.converge()
+    web.command("undo")
+    web.run(10)
+    assert user_data(web) == ["A", "B"]
+
+
+@pytest.mark.parametrize("other", [0, 1])
+def test_undo_takes_all_pools_of_edit(other: int) -> None:
+    """``rollout undo`` undoes an edit in all its pools, also if one is empty or has finished before the other."""
+    web = RunningFleet(update=quick(1), **pools(front=3, db=other))
+    web.edit(**pools(NEW, front=3, db=other))
+    web.until(lambda: "Done" in web.states and web.images[NEW] > other)
+    web.command("undo")
+    web.until(lambda: web.images == {OLD: 3 + other}, 30)
+
+
+def test_undo_of_restart_with_latest() -> None:
+    """After ``rollout restart`` has failed with the newest image, new VMs get the version that ran before."""
+    web = RunningFleet(replicas=2, update=quick(), template=template("latest"))
+    (proven,) = web.images
+    web.region.publish_image(NEW)
+    web.region.add(BadTemplate(image=NEW))
+    web.command("restart")
+    web.until(lambda: web.stalled)
+    web.edit(replicas=4)
+    web.until(lambda: len(web.serving) == 4, 20)
+    assert web.images[proven] == 4
+
+
+def test_change_in_place_keeps_pinned_image() -> None:
+    """With ``latest``, a scale-out during a change in place gets the image version that the other VMs run."""
+    web = RunningFleet(replicas=2, update=quick(0), template=template("latest"))
+    web.missing = 1
+    web.run(2)
+    (pinned,) = web.images
+    web.region.publish_image(NEW)
+    web.edit(template=with_data("A", "latest"), replicas=4)
+    web.converge()
+    assert web.images == {pinned: 4}
+
+
+@pytest.mark.parametrize("lost", ["pool", "tags", "update"])
+def test_rollback_outlasts_a_loss(lost: str) -> None:
+    """After a pool, the tags or ``update`` were missing for a moment, new VMs do not get the template that was rolled back."""
+    front, db = pool("front", 1, template(osDisk={"sizeGiB": 64})), pool("db", 1, template())
+    web = RunningFleet(update=quick(), **pools() | {"pools": [front, db]})
+    db["template"] = template(NEW)
+    web.edit()
+    web.command("undo")
+    web.run(1)
+    if lost == "tags":
+        web.write_tags({tags.OWNER: web.tags[tags.OWNER]})
+    else:
+        web.edit(**{"pools": [front]} if lost == "pool" else {"update": None})
+    web.run(2)
+    web.edit(pools=[front, {**db, "replicas": 2}], update=quick())
+    web.until(lambda: len(web.serving) == 3, 20)
+    assert web.images == {OLD: 3}
+
+
+def test_restart_outlasts_an_edit() -> None:
+    """An edit that could be made in place does not cancel a ``rollout restart`` that is running."""
+    web = RunningFleet(replicas=2, update=quick(0))
+    web.missing = 1
+    web.command("restart")
+    web.until(lambda: web.sent("delete"))
+    web.edit(template=with_data("A"))
+    web.converge()
+    assert {vm(1), vm(2)} <= set(web.names("delete"))
+
+
+def test_restart_replaces_vm_without_template_tag() -> None:
+    """``rollout restart`` also replaces a VM that has lost the tag with its template."""
+    web = RunningFleet(replicas=2, update=quick(0))
+    web.by_hand(vm(1), TagChange({tags.TEMPLATE: None}))
+    web.command("restart")
+    web.converge()
+    assert sorted(web.names("delete")) == [vm(1), vm(2)]
+
+
+def test_other_pool_is_no_renamed_pool() -> None:
+    """If one edit removes a pool and adds one with the same size and another image, no VM is deleted without approval."""
+    web = RunningFleet(update=quick(0), **pools(front=1, db=2))
+    web.edit(pools=[pool("front", 1, template()), pool("cache", 2, template(NEW))])
+    web.run(15)
+    assert web.sent("delete") == []
+
+
+@pytest.mark.parametrize("way_back", ["edit", "undo"])
+def test_way_back_after_refused_change(way_back: str) -> None:
+    """After Azure has refused a change in place, undoing the edit ends the pause without replacing a VM."""
+    web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
+    web.region.add(RefusedChange())
+    web.edit(template=with_data("B"))
+    web.until(lambda: web.stalled == "NeedsReplacement")
+    web.run(2)
+    if way_back == "undo":
+        web.command("undo")
+    else:
+        web.edit(template=with_data("A"))
+    web.run(10)
+    assert web.stalled == ("RolledBack" if way_back == "undo" else None)
+    assert (web.sent("delete"), "new VMs failed" in web.said) == ([], False)
+    assert "update.replace" not in web.said
+
+
+@pytest.mark.parametrize("text", ["A", "C"])
+def test_second_edit_outlasts_failed_write(text: str) -> None:
+    """A VM gets the user data of a second edit, also if the write of the scale set fails in the pass that sees it."""
+    web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
+    web.edit(template=with_data("B"))
+    web.until(lambda: web.sent("userData"))
+    web.edit(template=with_data(text))
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.THROTTLED),))
+    web.converge()
+    assert user_data(web) == [text, text]
+
+
+def test_refused_tags_delay_no_other_vm() -> None:
+    """VMs get a new tag although the ten VMs before them have no room for it."""
+    web = RunningFleet(replicas=11, update=quick())
+    for name in list(web.vms)[:10]:
+        free = 50 - len(web.vms[name].tags)
+        web.by_hand(name, TagChange({f"other-{one}": "x" for one in range(free)}))
+    web.edit(tags={"team": "shop"})
+    web.until(lambda: "team" in web.vms[vm(11)].tags, 5)
+
+
+def test_tags_of_update_have_a_reason() -> None:
+    """The audit trail finds the reason for the tag request with which a change in place begins."""
+    web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
+    web.edit(template=with_data("B"))
+    web.until(lambda: web.sent("tag"))
+    assert reasons_of(web.plan)["tag", web.names("tag")[0]].reason == "Drifted"
