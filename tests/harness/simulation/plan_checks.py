@@ -78,6 +78,11 @@ def violations(
 
 def _marks_decide(observed: Observed, plan: Plan) -> bool:
     """Whether other marks than those of VMs with a substitute affect the spread, or a substitute is deleted."""
+    if (
+        plan.replacing
+        and len(plan.replacing) > len(observed.owned) + len(plan.creates) - plan.desired
+    ):
+        return True
     marked = (one for one in plan.disruptions if one.stage is not Stage.PENDING)
     return any(
         one.instance not in plan.replacing or one.action is not Action.REPLACE for one in marked
@@ -198,6 +203,12 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         if not _is_substitute(observed, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
+    # VMs that are marked for replacement are deleted for that reason.
+    kept |= {
+        one.instance
+        for one in plan.disruptions
+        if one.stage is Stage.MARKED and one.action is Action.REPLACE
+    }
     idle = [
         one.name
         for one in observed.owned

@@ -163,6 +163,8 @@ class LifecycleChecker(LifecycleTruth):
 
     def _applied(self, process: Process, change: Change, before: list[InstanceRecord]) -> None:
         super()._applied(process, change, before)
+        if change.ref.name in self.wiped and tags.SERIALS not in self.tags_of(change.ref):
+            self.deleted_by.clear()
         for name, action in _disrupted_by(change).items():
             if action in {Action.REPLACE, Action.DRAIN, Action.UPDATE}:
                 continue

@@ -94,16 +94,18 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
 
 def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
+    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     by_person = any(mark.stays_drained for mark in one.marks)
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
-        return limits.wanted - (pool is None and len(one.fleet.pools) > 1)
+        least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
+        # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
+        return least - len(excused) * (tags.REPLACES in one.vm.tags)
     actions = {mark.action for mark in one.marks} if one.action is Action.DRAIN else {one.action}
     is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
-    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
     return max(least, min(1, limits.wanted - limits.missing))
 

@@ -78,7 +78,7 @@ def draw_lifecycle(seed: int, *, arm: bool = False, large: bool = False) -> Opti
     rng = random.Random(f"lifecycle {seed}")
     arm, large = rng.random() < _ARM_SHARE or arm, rng.random() < _LARGE_SHARE or large
     coordination = rng.choices(list(Coordination), weights=(17, 1, 2))[0]
-    seconds = rng.choice([240.0, 300.0, 480.0])
+    seconds = rng.choice([300.0, 420.0, 600.0])
     events = _events(rng, seconds)
     kinds = {event for _, event in events}
     closed = _closed(rng) if rng.random() < 0.12 else None
@@ -105,7 +105,7 @@ def draw_lifecycle(seed: int, *, arm: bool = False, large: bool = False) -> Opti
             events=events,
             closed=closed,
             hooks=rng.choice(list(Hooks)),
-            pace=rng.choices([0.0, 20.0, 60.0], weights=(1, 2, 47))[0],
+            pace=rng.choices([0.0, 20.0, 60.0, 100.0], weights=(1, 2, 4, 43))[0],
             people_return=rng.random() < 0.4,
             replicas=size,
         ),
@@ -180,7 +180,7 @@ def _update(rng: random.Random, size: int) -> dict[str, Any]:
         {"maxSurge": "50%", "maxUnavailable": "34%"},
     ]
     found = dict(rng.choice(shares if size > 4 else budgets + shares))
-    found["progressDeadlineMinutes"] = rng.choice([3, 3, 4])
+    found["progressDeadlineMinutes"] = rng.choice([4, 4, 5])
     found["steps"] = [
         {"members": members, "bakeMinutes": rng.choice([0, 1, 1, 2])}
         | ({"gate": "smoke"} if rng.random() < 0.2 else {})

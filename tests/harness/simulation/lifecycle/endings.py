@@ -100,14 +100,22 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
     outcomes = {found for one in broken for found in _outcomes(world, version_of(one))}
     if outcomes and (world.has_proven_bad_template or fleet.ref.name in world.checker.wiped):
         return "no working template is on record"
-    if fleet.quorum and fleet.replicas == 1 and not limits_of(fleet, None).surge and now.marks:
-        return "the only voter and no surge"
+    if fleet.quorum and _needs_only_voter(world, fleet):
+        return "work on the only voter of a pool"
     for name, mark in now.marks.items():
         if name in now.vms and mark.reason is Reason.ASKED and mark.action is not Action.REPLACE:
             is_needed = pool_of(fleet, now.vms[name]).replicas == 1
             if is_needed and name in now.serving:
                 return "a request for the only VM of a pool"
     return "people have taken VMs out of service" if left_by_people(world, now) else ""
+
+
+def _needs_only_voter(world: LifecycleWorld, fleet: Fleet) -> bool:
+    """Whether a voter may have to be taken out of service that is alone in its pool and gets no substitute."""
+    is_restarted = fleet.operations or Event.MAINTENANCE in world.events.happened
+    if is_restarted and any(pool.replicas == 1 for pool in fleet.pools):
+        return True
+    return fleet.replicas == 1 and not limits_of(fleet, None).surge
 
 
 def _is_cause(world: LifecycleWorld, fleet: Fleet, progress: Progress) -> bool:

@@ -47,7 +47,7 @@ _START_SECONDS = 900.0
 _CHECK_SECONDS = 30.0
 _VISIT_SECONDS = 900.0
 """How often people look after the fleets when the faults have ended."""
-_STOPPED_SECONDS = 420.0
+_STOPPED_SECONDS = 480.0
 """A fleet without writes for this long has stopped: every deadline, bake time and grace period is shorter."""
 _LONGEST_PAUSE = 600.0
 _CALM_HOURS = (2, 11, 1, 1)
