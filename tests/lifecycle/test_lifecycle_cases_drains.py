@@ -6,15 +6,22 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.core.plan import observe_context
+from controller.core.records import marks
+from controller.core.replace import power
 from controller.spec.values import Action
+from providers.base import TrafficChange
 from providers.simulated.model.scenario import (
+    BadTemplate,
     ForeignEdit,
     ForeignInstance,
+    TemplateOutcome,
 )
 from providers.simulated.region_file import encode
 from tests.cli.command_line import Shell
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -138,6 +145,7 @@ def test_adopted_name_may_begin_with_digit() -> None:
     assert web.names("delete") == ["1db"]
 
 
+@pytest.mark.slow(seconds=0.3)
 def test_many_requests_do_not_block_themselves() -> None:
     """A replacement begins although the requests that wait fill most of the tag."""
     web = RunningFleet(replicas=190)
@@ -145,6 +153,7 @@ def test_many_requests_do_not_block_themselves() -> None:
     web.until(lambda: web.marks, 2)
 
 
+@pytest.mark.slow(seconds=0.3)
 def test_wait_ends_after_requested_restart(tmp_path: Path) -> None:
     """Without a daemon, ``wait`` succeeds when a VM that ``restart`` has restarted serves again."""
     web, shell = RunningFleet(), Shell(tmp_path)
@@ -154,3 +163,71 @@ def test_wait_ends_after_requested_restart(tmp_path: Path) -> None:
     for command in (("restart", f"web/{vm(1)}"), ("wait", "web")):
         result = shell.run(*command, *where)
         assert result.code == 0, result
+
+
+def test_repair_cuts_no_drain_short() -> None:
+    """Repair does not restart a VM whose probe fails because of a drain hook that answers pending."""
+    web = RunningFleet(placement=ONE_ZONE, repair={"graceMinutes": 2}, drain=WAIT)
+    fails_the_probe(web, HookResult.PENDING)
+    web.edit(operations=[RESTART])
+    web.run(12)
+    assert web.kinds(vm(1)) == ["drain"]
+
+
+def test_requested_drain_gets_its_whole_time() -> None:
+    """If a command records a drain and connections are stopped only much later, a restart still waits for the timeout."""
+    web = RunningFleet(drain={"timeoutMinutes": 10})
+    web.missing = 1
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    found = power.marks_before_request(context, seen.observed.members[0], Action.DRAIN)
+    web.write_tags({**web.tags, tags.LEAVING: marks.format_marks(found)})
+    web.skip(15)
+    web.run(2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    drained, restarted = web.sent("drain", "restart")
+    assert restarted.minute - drained.minute >= 9
+
+
+def test_scale_in_takes_vm_without_traffic() -> None:
+    """A scale-in chooses only the VM that a person has taken out of the load balancer."""
+    web = RunningFleet(placement=ONE_ZONE, drain={"timeoutMinutes": 1})
+    (backend,) = template()["network"]["loadBalancerBackendPools"]
+    resources = web.last.observed.members[1].instance.resources
+    change = TrafficChange(backend, stop={vm(2): resources}, restore={})
+    web.region.change_traffic(web.fleet.ref, change)
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("delete"), 10)
+    assert web.names("delete") == [vm(2)]
+    assert {name for one in web.passes for name in one.marks} == {vm(2)}
+
+
+def test_failed_voter_is_rolled_back() -> None:
+    """A voting group of one with ``drain`` is rolled back if its new VMs never boot."""
+    web = RunningFleet(replicas=1, quorum={}, update=quick(0), drain={"timeoutMinutes": 1})
+    web.region.add(BadTemplate(image=NEW, outcome=TemplateOutcome.PROVISIONING_FAILS))
+    web.edit(NEW)
+    web.settle("RolledBack", 60)
+    assert list(web.vms) == [vm(1)]
+
+
+def test_lost_tags_leave_no_vm_drained() -> None:
+    """If the scale set loses its tags while a VM of an excluded zone is drained, that VM gets connections again."""
+    web = RunningFleet(rebalance={"cooldownMinutes": 10}, drain={"timeoutMinutes": 5})
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["3"]})
+    web.until(lambda: web.sent("drain"))
+    web.write_tags({})
+    web.new_process()
+    web.run(3)
+    assert web.kinds(vm(3)) == ["drain", "restore"]
+
+
+def test_outage_ends_no_drain_early() -> None:
+    """If all VMs become unhealthy during a drain, the drained VM is not deleted at once."""
+    web = RunningFleet(update=quick(), drain={"timeoutMinutes": 10})
+    web.edit(NEW)
+    web.until(lambda: web.sent("drain"))
+    web.region.make_unhealthy()
+    web.run(5)
+    assert web.sent("delete") == []

@@ -25,6 +25,8 @@ RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
 PATCHES = {"id": "kernel-12", "do": "InstallPatches", "members": "all"}
 ZONES = {"zones": ["1", "2", "3"]}
 ONE_ZONE = {"zones": ["1"]}
+DISKS = template(dataDisks=[{"lun": 0, "sizeGiB": 64, "deleteOption": "Detach"}])
+NO_ANSWER = CallFault(Call.PUT_GROUP, CallFailure.OUTCOME_UNKNOWN, applied=False)
 A_DAY = 25 * 60
 
 
@@ -70,20 +72,6 @@ def test_repair_hides_no_broken_operation() -> None:
     web.edit(operations=[RESTART])
     web.run(30)
     assert (web.names("restart"), web.sent("delete")) == ([vm(1)], [])
-
-
-def test_two_processes_restart_once() -> None:
-    """If two processes plan the same restart, the one whose write is refused does not send it later."""
-    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
-    web.edit(operations=[{**RESTART, "members": [vm(1)]}])
-    web.one_pass()
-    for planned in [web.preview(), web.preview()]:
-        assert planned.plan.operations
-        clock = web.region.clock
-        done = apply_plan(web.fleet, planned, web.provider, clock, services=web.services)
-        web.memory = asyncio.run(done).memory
-    web.converge()
-    assert web.names("restart") == [vm(1)]
 
 
 def test_unhealthy_vm_stops_no_operation() -> None:
@@ -149,9 +137,9 @@ def test_operation_goes_by_serial_number() -> None:
     assert web.names("restart") == [vm(1), vm(2)]
 
 
-@pytest.mark.parametrize("failure", [CallFailure.FORBIDDEN])
+@pytest.mark.parametrize("failure", [CallFailure.FORBIDDEN, CallFailure.THROTTLED])
 def test_single_passes_repeat_refused_operation(failure: CallFailure) -> None:
-    """An operation that Azure has refused is requested again, also by a new process."""
+    """An operation that Azure has refused or throttled is requested again, also by a new process."""
     web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
     web.scenario(failures=(CallFault(Call.OPERATE, failure, instance=vm(1)),))
     web.edit(operations=[PATCHES])
@@ -232,3 +220,75 @@ def test_return_to_spot_ends_at_refusal() -> None:
     web.until(lambda: web.sent("create"))
     web.run(15)
     assert (len(web.sent("create")), web.marks) == (1, {})
+
+
+def test_large_budget_stalls_no_operation() -> None:
+    """An operation that may take more than twenty VMs at a time is not reported as stalled."""
+    web = RunningFleet(replicas=24, update=quick(maxSurge="100%"))
+    web.edit(operations=[RESTART])
+    web.one_pass()
+    assert (bool(web.marks), web.stalled) == (True, None)
+
+
+def test_only_vm_with_disk_names_remedy() -> None:
+    """An operation on the only VM of a fleet with data disks is stalled, and names the field that allows it."""
+    web = RunningFleet(replicas=1, template=DISKS)
+    web.edit(operations=[PATCHES])
+    web.run(2)
+    assert (web.requests, bool(web.stalled), "update.maxUnavailable" in web.said) == (
+        [],
+        True,
+        True,
+    )
+
+
+def test_deallocated_vm_stops_no_patches() -> None:
+    """In a fleet with data disks, the other VMs get their patches although one is deallocated."""
+    web = RunningFleet(placement=ONE_ZONE, template=DISKS)
+    web.missing = 2
+    web.by_hand(vm(3), PowerOperation.DEALLOCATE)
+    web.edit(operations=[PATCHES])
+    web.until(lambda: web.names("installPatches") == [vm(1), vm(2)], 40)
+
+
+def test_suspended_repair_stops_no_request() -> None:
+    """A requested replacement does not wait for an old unhealthy VM whose repair is suspended."""
+    pause = {
+        "process": "repair",
+        "owner": "ana",
+        "reason": "audit",
+        "until": "2030-01-01T00:00:00Z",
+    }
+    web = RunningFleet(placement=ONE_ZONE, repair={}, suspend=[pause])
+    web.missing = 1
+    web.region.make_unhealthy(vm(3))
+    web.skip(A_DAY)
+    web.run(12)
+    web.ask(vm(1))
+    web.until(lambda: web.names("delete") == [vm(1)], 20)
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+def test_two_processes_send_once(*, is_answered: bool) -> None:
+    """If two processes plan the same patches, the one whose write is refused or lost does not send them later."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.edit(operations=[{**PATCHES, "members": [vm(1)]}])
+    web.one_pass()
+    web.scenario(failures=() if is_answered else (NO_ANSWER,))
+    first, second = (
+        asyncio.run(
+            apply_plan(web.fleet, one, web.provider, web.region.clock, services=web.services)
+        )
+        for one in [web.preview(), web.preview()]
+    )
+    assert web.names("installPatches") == [vm(1)]
+    web.memory = (second if is_answered else first).memory
+    web.converge()
+    # Azure refuses a second request while the first is carried out.
+    refused = [
+        one
+        for done in web.passes
+        for one in done.report.outcomes
+        if one.verb == "operate" and one.error
+    ]
+    assert (web.names("installPatches"), refused) == ([vm(1)], [])

@@ -5,10 +5,14 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import pytest
+
 from controller.core.later_steps import with_later_steps
 from controller.core.model.hooks import HookResult
 from controller.core.model.steps import Create
 from controller.engine.reconcile.converge import converge
+from controller.engine.services.interfaces import Services
+from controller.engine.services.template_stores import MemoryTemplateStore
 from providers.base import PowerOperation
 from providers.simulated.model.scenario import BadTemplate, HealthFault
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
@@ -225,3 +229,42 @@ def test_forecast_of_rollback_counts_once() -> None:
     web.command("undo")
     web.command("pause")
     assert forecast(web) == 2
+
+
+def test_scale_in_keeps_the_first_step() -> None:
+    """A scale-in during the bake time keeps the new VM if the step still allows it."""
+    web = RunningFleet(placement={"zones": ["1"]}, update=quick(30))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.edit(replicas=2)
+    web.run(5)
+    assert (web.images, web.names("create")) == ({OLD: 1, NEW: 1}, [vm(4)])
+
+
+def test_step_without_bake_time_never_waits() -> None:
+    """A step with ``bakeMinutes: 0`` ends in the pass that sees its VM serve."""
+    web = RunningFleet(replicas=2, update=quick(0))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    assert web.rollout.step == 2
+
+
+def test_vm_without_probe_does_not_count() -> None:
+    """A VM that never got its health extension, because its template is no longer known, does not count as serving."""
+    web = RunningFleet(replicas=2, update=quick(0))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0")
+    web.services = Services(web.hooks, MemoryTemplateStore())
+    web.new_process()
+    web.until(lambda: web.sent("delete"))
+    assert web.names("delete") == [vm(3)]
+
+
+@pytest.mark.slow(seconds=0.4)
+def test_forecast_of_rebalancing_counts_once() -> None:
+    """The forecast for an excluded zone replaces each of its VMs once."""
+    web = RunningFleet(rebalance={}, replicas=60, update={"maxSurge": 1})
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["3"]})
+    assert forecast(web) == 20

@@ -161,13 +161,13 @@ def test_undo_takes_all_pools_of_edit(other: int) -> None:
     """``rollout undo`` undoes an edit in all its pools, also if one is empty or has finished before the other."""
     web = RunningFleet(update=quick(1), **pools(front=3, db=other))
     web.edit(**pools(NEW, front=3, db=other))
-    web.until(lambda: "Done" in web.states and web.images[NEW] > other)
+    web.until(lambda: web.plan.rollouts[other].state == "Done")
     web.command("undo")
     web.until(lambda: web.images == {OLD: 3 + other}, 30)
 
 
 def test_undo_of_restart_with_latest() -> None:
-    """After ``rollout restart`` has failed with the newest image, new VMs get the version that ran before."""
+    """After ``rollout restart`` has failed with the newest image, new VMs get the version that ran before, and ``undo`` works."""
     web = RunningFleet(replicas=2, update=quick(), template=template("latest"))
     (proven,) = web.images
     web.region.publish_image(NEW)
@@ -176,7 +176,8 @@ def test_undo_of_restart_with_latest() -> None:
     web.until(lambda: web.stalled)
     web.edit(replicas=4)
     web.until(lambda: len(web.serving) == 4, 20)
-    assert web.images[proven] == 4
+    web.command("undo")
+    web.until(lambda: web.images == {proven: 4}, 20)
 
 
 def test_change_in_place_keeps_pinned_image() -> None:
@@ -284,3 +285,36 @@ def test_tags_of_update_have_a_reason() -> None:
     web.edit(template=with_data("B"))
     web.until(lambda: web.sent("tag"))
     assert reasons_of(web.plan)["tag", web.names("tag")[0]].reason == "Drifted"
+
+
+def test_finished_restart_forces_no_replacement() -> None:
+    """If ``rollout restart`` has left out a locked VM, a later edit of user data is still made in place."""
+    web = RunningFleet(replicas=2, update=quick(0))
+    web.lock(vm(1))
+    web.command("restart")
+    web.settle("Done")
+    web.forget()
+    web.edit(template=with_data("A"))
+    web.run(8)
+    assert (web.names("userData"), web.sent("delete")) == ([vm(3)], [])
+
+
+def test_vm_resized_to_earlier_size_stays() -> None:
+    """A VM to which a person gives back the size from before the last rollout is not replaced."""
+    web = RunningFleet(replicas=1, update=quick(0), sizes=[LARGE])
+    web.edit(sizes=SIZES)
+    web.converge()
+    web.forget()
+    resize(web, vm(2), LARGE)
+    web.run(10)
+    assert web.requests == []
+
+
+def test_undone_edit_leaves_resized_vm() -> None:
+    """An edit of user data that is undone after one pass does not replace a VM that a person had resized."""
+    web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
+    resize(web, vm(2), LARGE)
+    for text, minutes in (("B", 1), ("A", 10)):
+        web.edit(template=with_data(text))
+        web.run(minutes)
+    assert web.sent("delete") == []
