@@ -22,6 +22,7 @@ from providers.simulated.model.scenario import (
 from providers.simulated.region_file import encode
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -67,7 +68,7 @@ def test_hook_is_cancelled_before_health_returns() -> None:
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
 
 
-@pytest.mark.parametrize("hooks", [["consul"], []])
+@pytest.mark.parametrize("hooks", one_in(2, [["consul"], []]))
 def test_late_pass_shortens_no_drain(hooks: list[str]) -> None:
     """The timeout of a drain runs from when connections are stopped, however long after the mark that is."""
     web = RunningFleet({"consul": never_drained}, drain={**HOOK, "hooks": hooks})

@@ -20,6 +20,7 @@ from providers.simulated.model.scenario import (
 )
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
+from tests.harness.thorough import one_in
 
 IDENTITIES = (
     f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg"
@@ -81,7 +82,7 @@ def test_respelling_keeps_vms_of_earlier_release() -> None:
     assert (web.requests, web.plan.notes, web.last.converged) == ([], (), True)
 
 
-@pytest.mark.parametrize("disks", [[{**DISK, "deleteOption": "Detach"}], None])
+@pytest.mark.parametrize("disks", one_in(2, [[{**DISK, "deleteOption": "Detach"}], None]))
 def test_rollout_keeps_existing_data_disks(disks: list[dict[str, Any]] | None) -> None:
     """A rollout does not delete VMs with their data disks, although the edited spec detaches its disks or has none."""
     web = RunningFleet(replicas=2, template=template(dataDisks=[DISK]))
@@ -156,7 +157,7 @@ def test_undo_takes_only_the_latest_edit() -> None:
     assert user_data(web) == ["A", "B"]
 
 
-@pytest.mark.parametrize("other", [0, 1])
+@pytest.mark.parametrize("other", one_in(2, [1, 0]))
 def test_undo_takes_all_pools_of_edit(other: int) -> None:
     """``rollout undo`` undoes an edit in all its pools, also if one is empty or has finished before the other."""
     web = RunningFleet(update=quick(1), **pools(front=3, db=other))
@@ -239,7 +240,7 @@ def test_other_pool_is_no_renamed_pool() -> None:
     assert web.sent("delete") == []
 
 
-@pytest.mark.parametrize("way_back", ["edit", "undo"])
+@pytest.mark.parametrize("way_back", one_in(2, ["undo", "edit"]))
 def test_way_back_after_refused_change(way_back: str) -> None:
     """After Azure has refused a change in place, undoing the edit ends the pause without replacing a VM."""
     web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
@@ -257,7 +258,7 @@ def test_way_back_after_refused_change(way_back: str) -> None:
     assert "update.replace" not in web.said
 
 
-@pytest.mark.parametrize("text", ["A", "C"])
+@pytest.mark.parametrize("text", one_in(2, ["A", "C"]))
 def test_second_edit_outlasts_failed_write(text: str) -> None:
     """A VM gets the user data of a second edit, also if the write of the scale set fails in the pass that sees it."""
     web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
