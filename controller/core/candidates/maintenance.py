@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.candidates.candidate import Candidate, Effect, begun
 from controller.core.context.planning_context import once_per_context
-from controller.core.model.phase import Answer, Phase, classify
+from controller.core.model.phase import Answer, Phase, classify, serves
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.rollout.failures import progress_deadline
 from controller.core.safety import disruption_blockers
@@ -82,9 +82,10 @@ def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Ca
 def _is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
     if mark.is_in_progress(member.instance, context.now):
         return True
-    is_back = (
-        context.health[member.name] is not Answer.NO
-        and classify(member.instance, context.now) is Phase.DEGRADED
+    # A failed or missing extension has nothing to do with the action.
+    is_back = context.health[member.name] is not Answer.NO and (
+        classify(member.instance, context.now) is Phase.DEGRADED
+        or serves(member.instance, context.now) is Answer.YES
     )
     is_back = is_back or context.health[member.name] is Answer.YES
     return not is_back and not disruption_blockers.is_off_on_purpose(context, member)

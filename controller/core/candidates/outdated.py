@@ -12,6 +12,7 @@ from controller.core.candidates.candidate import Candidate, Effect, begun, prese
 from controller.core.candidates.order import in_order
 from controller.core.model.phase import Answer, Phase, classify
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.tags import REPLACES
 from controller.core.records.progress import Pause, State
 from controller.core.rollout import advance, failures, in_place, members, sources, steps
 from controller.spec.values import Action, ReplacePolicy
@@ -79,6 +80,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
     is_never = context.fleet.update.replace is ReplacePolicy.NEVER
     for member in old:
         action = in_place.action_for(context, pool, progress, member)
+        if action is Action.UPDATE and not is_never and _has_substitute(context, member):
+            action = Action.REPLACE
         is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
         found = Candidate(member, Reason.DRIFTED, why, action, is_scheduled=is_scheduled)
         if is_never and action is Action.REPLACE:
@@ -91,10 +94,18 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         yield found
 
 
+def _has_substitute(context: PlanningContext, member: Member) -> bool:
+    """Whether the replacement of a VM has created another one, for example by a process that lacks the earlier template."""
+    mark = context.marks.get(member.name)
+    if mark is None or mark.reason is not Reason.DRIFTED or mark.action is not Action.REPLACE:
+        return False
+    return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.staying)
+
+
 def _within_step(
     context: PlanningContext, pool: Pool, progress: Progress, old: Sequence[Member]
 ) -> set[str]:
-    """Return as many VMs as the step allows, first those on which work has begun."""
+    """Return as many VMs as the step allows, first those that are out of service, then the marked ones."""
     count, skipped = (
         steps.may_change(context, pool, progress),
         steps.skipped(context, pool, progress),
@@ -102,14 +113,19 @@ def _within_step(
     if count >= len(old):
         return {one.name for one in old if one.name not in skipped}
     changing = {
-        name
+        name: mark.drained_at is not None or mark.acted_at is not None
         for name, mark in present_marks(context).items()
         if not mark.waits
         and mark.reason in REPLACEMENTS
         and mark.action in {Action.REPLACE, Action.UPDATE}
     }
     others = [one for one in old if one.name not in skipped]
-    ordered = in_order(context, others, lambda one: (one.name not in changing,))
+
+    def rank(one: Member) -> tuple[bool, ...]:
+        is_down = _is_long_unhealthy(context, one)
+        return not changing.get(one.name), not is_down, one.name not in changing
+
+    ordered = in_order(context, others, rank)
     return {one.name for one in islice(ordered, count)}
 
 

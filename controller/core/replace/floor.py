@@ -207,10 +207,10 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
         return True
     found, now = member.instance, context.now
     is_young = found.created_at is None or now - found.created_at < _YOUNG
+    # A substitute is not one of the desired VMs, so the floor is no lower without it.
+    before = found.tags.get(REPLACES)
+    is_successor = before in context.replacing or (is_young and before in context.pools)
     is_young = is_young and not (candidate and candidate.reason is Reason.DRIFTED)
-    is_successor = found.tags.get(REPLACES) in context.replacing and not (
-        candidate and candidate.reason is Reason.DRIFTED
-    )
     if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
         return False
     is_settled = classify(found, now) not in {

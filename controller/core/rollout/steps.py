@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.hooks import HookCall, HookPhase
 from controller.core.model.phase import CREATION_TIMEOUT, UNHEALTHY_PHASES, Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.tags import REPLACES
 from controller.core.records import hook_answers, values, versions
 from controller.core.records.progress import State
 from controller.core.rollout import in_place, members
@@ -129,7 +130,9 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
     ):
         return False
     has_begun = versions.CHANGING in (member.fingerprint or "")
-    if has_begun or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
+    # The VM that it replaces waits for it, so it cannot wait for that one.
+    is_substitute = member.instance.tags.get(REPLACES) in context.pools
+    if has_begun or is_substitute or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
         return False
     others_serve = any(
         context.health[one.name] is Answer.YES for one in members.staying(context, pool)

@@ -148,4 +148,5 @@ def _words(pool: str | None, answer: Answer, present: int, wanted: int) -> str:
     where = f" of pool {pool}" if pool else ""
     vms = f"{present} VM{where}" if present == 1 else f"{present} VMs{where}"
     serve, run = ("serves", "is known to run") if present == 1 else ("serve", "are known to run")
-    return f"only {vms} {serve if answer is Answer.YES else run}, and {wanted} {'is' if wanted == 1 else 'are'} needed; more must serve before one is deleted"
+    only = "only " * (present < wanted)
+    return f"{only}{vms} {serve if answer is Answer.YES else run}, and {wanted} {'is' if wanted == 1 else 'are'} needed; more must serve before one is deleted"

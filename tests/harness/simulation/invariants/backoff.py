@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
+from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import InstanceRequest, ProvisioningState
 from providers.simulated.model.lifecycle import Phase
 
@@ -55,11 +56,9 @@ class FailedCreations:
                 )
                 if record.created_at > series.last_at + 1:
                     series.count, series.last_at = series.count + 1, record.problem.at
-            elif one.provisioning_state is ProvisioningState.SUCCEEDED and any(
-                record.created_at > series.first_at - _RECENT_SECONDS
-                for series in seen.get(offering, {}).values()
-            ):
-                del seen[offering]
+            elif one.provisioning_state is ProvisioningState.SUCCEEDED:
+                for ended in [key for key in seen if _ends(record, offering, key, seen[key])]:
+                    del seen[ended]
         if seen:
             self.seen[process] = seen
 
@@ -76,6 +75,17 @@ class FailedCreations:
             if waited < pause:
                 words = f"{change.names[0]} is created {waited:.0f} s after failure {series.count}"
                 self.truth.world.report("I13", words)
+
+
+def _ends(
+    vm: InstanceRecord, own: _Offering, failed: _Offering, by_code: dict[str, _Failures]
+) -> bool:
+    """Whether a running VM ends a series of failures. It shows that there is capacity for any template."""
+    return own[:-1] == failed[:-1] and any(
+        vm.created_at > series.first_at - _RECENT_SECONDS
+        and (own == failed or allocation_failure(code) is not AllocationFailure.OTHER)
+        for code, series in by_code.items()
+    )
 
 
 def _offering(ref: ScaleSetRef, vm: InstanceRecord | InstanceRequest) -> _Offering:
