@@ -83,7 +83,9 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         if action is Action.UPDATE and not is_never and _has_substitute(context, member):
             action = Action.REPLACE
         is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
-        found = Candidate(member, Reason.DRIFTED, why, action, is_scheduled=is_scheduled)
+        is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
+        its_why = "`rollout restart` asked for it" if is_restarted else why
+        found = Candidate(member, Reason.DRIFTED, its_why, action, is_scheduled=is_scheduled)
         if is_never and action is Action.REPLACE:
             found = found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
         if common:

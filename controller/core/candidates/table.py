@@ -114,6 +114,8 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     if one.has_begun(mark) and mark and mark.acted_at and one.action is not Action.UPDATE:
         return one
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
+    is_for_one_vm = one.reason is Reason.ASKED or one.reason in _REPAIRS
+    one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=is_for_one_vm)
     if cause.process:
         # A rollout completes what it has begun, so that no additional VM is left running.
         effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS
@@ -140,15 +142,16 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
         )
         if found := next(filter(None, suspended), None):
             return found
-    return _refused(context, one)
+    return None
 
 
 def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
-    """After a refusal, no other VM is taken out of service for the same request."""
-    if one.reason not in _ON_ALL_VMS and one.action is not Action.UPDATE:
-        return None
+    """Return that Azure has refused the request. If it is the same for all VMs, no other is taken out of service for it."""
+    is_for_all = one.reason in _ON_ALL_VMS or one.action is Action.UPDATE
+    needs_permission = one.action is Action.UPDATE or one.reason in _REPAIRS
     for failure in context.memory.failed_requests:
-        applies = failure.is_forbidden if one.action is Action.UPDATE else failure.is_refusal
+        applies = failure.is_forbidden if needs_permission else failure.is_refusal
+        applies = applies and (is_for_all or failure.subject == one.member.name)
         if applies and failure.action is one.action and failure.until > context.now:
             words = f"Azure refused {one.action} of {failure.subject}: {failure.detail}"
             return Blocked(Prevented.REFUSED, words, until=failure.until)

@@ -16,15 +16,15 @@ if TYPE_CHECKING:
     from controller.core.model.observed import FailedRequest, Memory, Observed
     from controller.core.model.steps import Plan
 
-_RETRIED = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
-"""Reasons whose requests are repeated after a refusal. For a repair it is a failed attempt, and a person sees it."""
+_RETRIED = frozenset({Reason.OPERATION, Reason.MAINTENANCE, Reason.ASKED})
+"""Reasons whose requests are repeated after a refusal. For a repair it is a failed attempt, unless a permission is missing."""
 
 
 def is_repeated(reason: Reason | None, failure: FailedRequest | None) -> bool:
     """Whether a request that has failed in this way is made again."""
     if failure is None or failure.action is Action.UPDATE:
         return False
-    return reason in _RETRIED or not failure.is_refusal
+    return reason in _RETRIED or failure.is_forbidden or not failure.is_refusal
 
 
 def without_failed(plan: Plan, observed: Observed, memory: Memory) -> Plan:

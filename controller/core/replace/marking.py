@@ -21,10 +21,13 @@ from controller.core.safety.budget import budget_of, fleet_budget, restarts_with
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from controller.core.candidates.candidate import Candidate
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.records.marks import Mark
+    from controller.spec.values import Pool
 
 DRAIN_STUCK_AFTER = timedelta(hours=24)
 """A drain that is overdue for this long no longer uses the budget."""
@@ -34,6 +37,7 @@ _OTHER_TAGS = 16
 """How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
 _FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
 _STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
+_SURPLUS_FIRST = Blocked(Prevented.BUDGET, "a surplus VM is deleted first, to keep the spread")
 _NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
 _NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
@@ -225,6 +229,8 @@ class _Places:
         )
         if is_unprotected and self._left[pool] <= self._starting[pool]:
             return _STARTING
+        if self._surplus[pool] > 0 and _leaves_gap(context, one):
+            return _SURPLUS_FIRST
         before = context.marks.get(one.member.name)
         length = full_length(context, one.member, one.action) - (
             len(before.text) + 1 if before else 0
@@ -246,6 +252,27 @@ class _Places:
             return Blocked(Prevented.PER_HOUR, words, until=self._pace.next_free(now))
         self._pace = self._pace.with_marks(1, now)
         return None
+
+
+def _leaves_gap(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a surplus VM would take the place of this one, although it is in a fuller domain."""
+    member, pool = one.member, context.pools[one.member.name]
+    if not one.is_scheduled or one.action is not Action.REPLACE:
+        return False
+    counts, fullest = context.cached((_leaves_gap, pool.name), lambda: _with_surplus(context, pool))
+    return context.health[member.name] is Answer.YES and (
+        counts[context.topology.domain_of(member)] < fullest
+    )
+
+
+def _with_surplus(context: PlanningContext, pool: Pool) -> tuple[Mapping[str, int], int]:
+    """Count the VMs of a pool by domain, and in the fullest one from which a scale-in can delete one; 0 if it cannot."""
+    members = context.members_of(pool, context.by_phase.staying)
+    counts = Counter(context.topology.domain_of(one) for one in members)
+    if sum(context.health[one.name] is Answer.YES for one in members) <= pool.replicas:
+        return counts, 0
+    deletable = (one for one in members if context.blockers.may_delete(one.name))
+    return counts, max((counts[context.topology.domain_of(one)] for one in deletable), default=0)
 
 
 def needs_substitute(context: PlanningContext, reason: Reason | None, action: Action) -> bool:

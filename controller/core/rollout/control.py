@@ -50,10 +50,16 @@ def pools_for(context: PlanningContext, command: Command, pool_name: str | None 
         return {
             name
             for name, one in progress.items()
-            if one.edit == latest and one.has_earlier and one.state in started
+            if one.edit == latest
+            and ((one.has_earlier and one.state in started) or _is_only_restart(one))
         }
     failed = {name for name, one in progress.items() if one.has_failed}
     return failed if failed and command is Command.RESTART else set(progress)
+
+
+def _is_only_restart(progress: Progress) -> bool:
+    """Whether a rollout is running that changes neither template nor image, so that undoing it means ending it."""
+    return progress.state is State.ROLLING and progress.oldest > 0 and not progress.has_earlier
 
 
 def refusal(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
@@ -72,7 +78,8 @@ def refusal(context: PlanningContext, command: Command, pool_name: str | None = 
     if not undone:
         is_undone = any(one.state is State.ROLLED_BACK for one in progress.values())
         return "it is already rolled back" if is_undone else "there is no earlier template"
-    obstacles = {failures.rollback_obstacle(context, progress[name]) for name in undone}
+    returning = (progress[name] for name in undone if not _is_only_restart(progress[name]))
+    obstacles = {failures.rollback_obstacle(context, one) for one in returning}
     if Pause.TEMPLATE_UNKNOWN in obstacles:
         return "the earlier template is not stored here"
     return "the image of the earlier template no longer exists" if any(obstacles) else ""
@@ -85,6 +92,12 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
         case Command.RESUME:
             is_retry = progress.pause not in {None, Pause.ASKED}
             return replace(progress, pause=None, failed=0 if is_retry else progress.failed)
+        case Command.UNDO if _is_only_restart(progress):
+            passed = len(context.fleet.update.steps) + 1
+            image = progress.image or progress.good_image
+            return replace(
+                progress, state=State.DONE, oldest=0, step=passed, serving_since=None, image=image
+            )
         case Command.UNDO:
             return replace(failures.rolled_back(context, progress), is_undone=True)
         case Command.PROMOTE:

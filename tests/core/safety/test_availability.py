@@ -73,7 +73,7 @@ def test_running_vms_are_kept(running: int, coming: int, wanted: int, victims: i
 def test_kept_vms_are_reported() -> None:
     """Each VM that is kept for availability is reported as blocked, with the numbers."""
     decided = plan(a_fleet(pools=POOLS), observed(blue_and_green(0)), Memory(), NOW)
-    words = "only 6 VMs serve, and 6 are needed; more must serve before one is deleted"
+    words = "6 VMs serve, and 6 are needed; more must serve before one is deleted"
     assert {one.detail for one in decided.blocked} == {words}
     assert {one.reason for one in decided.blocked} == {Prevented.AVAILABILITY}
     assert len(decided.blocked) == 6
