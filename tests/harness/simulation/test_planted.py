@@ -59,7 +59,7 @@ FOUND_BY = {
     "traffic-not-restored": 0,
     "operation-repeated": 0,
     "stopped-vm-replaced": 3,
-    "windows-ignored": 0,
+    "windows-ignored": 1,
     "bake-time-never-ends": 0,
     **dict.fromkeys(wrong_assumptions.BUGS, 0),
 }

@@ -32,7 +32,7 @@ def _worlds(*events: Event, having: str = "", replicas: int = 1) -> Search:
 
 def _deletes_two_at_once(one: Lifecycle) -> bool:
     update = one.blocks["update"]
-    has_two = update.get("maxSurge") == update.get("maxUnavailable") == 1 and not update["steps"]
+    has_two = update.get("maxSurge") == 2 and not update["steps"]
     is_rollout = [event for _, event in one.events] == [Event.GOOD_IMAGE]
     return has_two and is_rollout and "drain" not in one.blocks and one.replicas > 1
 
@@ -47,12 +47,17 @@ def _drained_at_once(context: Any, one: Any, mark: Any) -> Any:
     return mark, state if state.step else drain.DrainState()
 
 
+def _one_substitute(context: Any) -> Any:
+    return dict(list(_substituted(context).items())[:1])
+
+
 def _with_time_of_pass(outcomes: Any) -> None:
     _update_marks(outcomes)
     outcomes.draft.records = {**outcomes.draft.records, DISRUPTIONS: str(outcomes.context.now)}
 
 
 _update_marks = mark_updates.update_marks
+_substituted = marking.substituted
 _draining = drain.draining
 _ROLLOUTS = _worlds(Event.GOOD_IMAGE, replicas=3)
 _DRAINS = _worlds(Event.GOOD_IMAGE, having="drain")
@@ -78,8 +83,12 @@ BUGS: Mapping[str, Bug] = {
         _worlds(Event.GOOD_IMAGE, having="'maxUnavailable': 1", replicas=3),
     ),
     "one-substitute-for-two": Bug(
-        "VMs that a pass deletes are not subtracted, so that one new VM replaces two",
-        ((replacement._Advancer, "_take", _nothing), NO_GUARD),
+        "two marked VMs get one substitute, and it counts for both",
+        (
+            (marking, "substituted", _one_substitute),
+            (replacement._Advancer, "_take", _nothing),
+            NO_GUARD,
+        ),
         Search(lifecycle=_deletes_two_at_once),
     ),
     "young-vms-expire": Bug(
