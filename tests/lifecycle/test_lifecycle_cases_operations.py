@@ -7,6 +7,8 @@ import asyncio
 import pytest
 
 from controller.engine.reconcile.reconciler import apply_plan
+from controller.engine.services.interfaces import Services
+from controller.engine.services.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority, TrafficChange
 from providers.simulated.model.scenario import (
@@ -292,3 +294,35 @@ def test_two_processes_send_once(*, is_answered: bool) -> None:
         if one.verb == "operate" and one.error
     ]
     assert (web.names("installPatches"), refused) == ([vm(1)], [])
+
+
+def test_missing_permission_is_no_repair_attempt() -> None:
+    """Repair does not go on to replace a VM that the identity may not restart, and says what is missing."""
+    web = RunningFleet(placement=ONE_ZONE, repair={"graceMinutes": 1})
+    web.scenario(
+        failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, times=99, instance=vm(1)),)
+    )
+    web.region.make_unhealthy(vm(1), cured_by=Cure.RESTART)
+    web.run(15)
+    assert (web.requests, "AuthorizationFailed" in web.said) == ([], True)
+
+
+def test_refused_request_is_kept() -> None:
+    """A restart that a person has asked for and Azure has refused is made later, before the fleet has converged."""
+    web = RunningFleet()
+    web.missing = 1
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, instance=vm(1)),))
+    web.ask(vm(1), action=Action.RESTART)
+    web.converge()
+    assert web.names("restart") == [vm(1)]
+
+
+def test_vm_without_probe_ends_operation() -> None:
+    """An operation ends on a VM that never got its health extension, because its template is no longer known."""
+    web = RunningFleet(replicas=1, update=quick(0, replace="Never"))
+    web.edit(NEW, replicas=2)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0", operations=[{**RESTART, "members": [vm(2)]}])
+    web.services = Services(web.hooks, MemoryTemplateStore())
+    web.new_process()
+    web.until(lambda: web.sent("restart") and vm(2) not in web.marks, 30)

@@ -268,3 +268,25 @@ def test_forecast_of_rebalancing_counts_once() -> None:
     web = RunningFleet(rebalance={}, replicas=60, update={"maxSurge": 1})
     web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["3"]})
     assert forecast(web) == 20
+
+
+def test_broken_substitute_lowers_no_floor() -> None:
+    """A healthy VM is not deleted for an unhealthy substitute that an edit of user data has made outdated."""
+    web = RunningFleet(replicas=2, update=quick(0, progressDeadlineMinutes=30))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.until(lambda: web.sent("install"))
+    web.run(2)
+    web.edit(template=template(NEW, userData={"inline": "A"}))
+    web.run(15)
+    assert {vm(1), vm(2)} <= web.serving
+
+
+def test_hold_empties_no_zone() -> None:
+    """If a VM is put on hold when its substitute exists, the rollout still leaves a VM in each zone."""
+    web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 1})
+    web.edit(NEW)
+    web.until(lambda: web.sent("drain"))
+    web.hold(*web.marks)
+    web.settle("Done")
+    assert web.zones == {"1": 1, "2": 1, "3": 1}

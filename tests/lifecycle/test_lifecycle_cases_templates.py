@@ -10,6 +10,8 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.report.step_reasons import reasons_of
+from controller.engine.services.interfaces import Services
+from controller.engine.services.template_stores import MemoryTemplateStore
 from providers.base import TagChange
 from providers.simulated.model.scenario import (
     BadTemplate,
@@ -124,6 +126,7 @@ def test_way_back_leaves_older_vms(way_back: str) -> None:
     web.run(1)
     web.edit("3.0.0")
     web.until(lambda: web.sent("delete"))
+    web.run(2)
     if way_back == "undo":
         web.command("undo")
     else:
@@ -319,3 +322,27 @@ def test_undone_edit_leaves_resized_vm() -> None:
         web.edit(template=with_data(text))
         web.run(minutes)
     assert web.sent("delete") == []
+
+
+def test_undo_withdraws_a_restart() -> None:
+    """``rollout undo`` ends a ``rollout restart``, and the remaining VMs stay."""
+    web = RunningFleet(update=quick(5))
+    web.command("restart")
+    web.until(lambda: web.sent("delete"))
+    web.run(2)
+    web.command("undo")
+    web.converge()
+    assert web.serving == {vm(2), vm(3), vm(4)}
+
+
+def test_replacement_of_other_process_is_completed() -> None:
+    """A process that could change a VM in place keeps the substitute that one without the earlier template has created."""
+    web = RunningFleet(replicas=2, update=quick(0), template=with_data("A"))
+    own = web.services, web.memory
+    web.services, web.memory = Services(web.hooks, MemoryTemplateStore()), None
+    web.edit(template=with_data("B"))
+    web.until(lambda: web.sent("create"))
+    (marked,) = web.marks
+    web.services, web.memory = own
+    web.converge()
+    assert web.names("delete") == [marked]
