@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.candidates.candidate import Candidate, Effect, begun, present_marks
 from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import serial_of
 from controller.core.model.tags import REPLACES
 from controller.core.records.progress import State
 from controller.core.rollout import advance, failures, members, outage
@@ -192,11 +193,13 @@ def _with_limits(context: PlanningContext, candidate: Candidate) -> Candidate:
 
 
 def _too_young(context: PlanningContext, member: Member) -> Blocked | None:
-    if REPLACES not in member.instance.tags:
+    # If the old VM was deleted first, only the number shows that there was one.
+    is_later = (serial_of(member.name) or 0) > context.fleet.replicas
+    if REPLACES not in member.instance.tags and not is_later:
         return None
     created = member.instance.created_at
     until = created + SECOND_TRY if created else None
-    words = "it has replaced another VM less than an hour ago, so the cause is probably not the VM"
+    words = "it was created less than an hour ago, so the cause is probably not the VM"
     return (
         None if until and until <= context.now else Blocked(Prevented.COOLDOWN, words, until=until)
     )

@@ -36,7 +36,11 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
         why = _WHY.get(mark.action, f"{mark.action} was requested")
         candidate = Candidate(member, Reason.ASKED, why, mark.action)
         target = f"{context.fleet.title}/{member.name}"
-        if mark.action is Action.DRAIN and mark.drained_at and not mark.waits:
+        if (
+            mark.action is Action.DRAIN
+            and mark.drained_at
+            and not (mark.waits or mark.is_provisional)
+        ):
             words = f"it stays drained until `evenkeel drain {target} --cancel`"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
         elif not _is_carried_out(context, member, mark):

@@ -93,8 +93,12 @@ def _rank(context: PlanningContext, one: Candidate) -> int:
     )
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
     is_draining = mark is not None and mark.drained_at is not None and mark.acted_at is None
+    is_busy = is_draining or (
+        mark is not None and mark.is_in_progress(one.member.instance, context.now)
+    )
     criteria = (
         one.reason is Reason.ASKED,
+        is_possible and is_broken and not is_busy,
         is_unfinished and not one.serves_again,
         is_possible and has_begun and is_draining and one.reason not in _REPAIRS,
         is_possible and is_broken,

@@ -38,10 +38,22 @@ def member_serves(pool: Pool, member: Member, now: datetime) -> Answer:
 def with_serving(context: PlanningContext) -> PlanningContext:
     """Return the context with answers that take extensions, drains and restarts into account."""
     health, out = _health(context), marks.out_of_service(context.observed)
-    if health is context.health and not out:
+    patching = dict.fromkeys(_being_patched(context, health), Answer.UNKNOWN)
+    if health is context.health and not (out or patching):
         return context
-    serving = {**health, **dict.fromkeys(out - _counted_by_scale_in(context), Answer.NO)}
+    serving = {
+        **health,
+        **patching,
+        **dict.fromkeys(out - _counted_by_scale_in(context), Answer.NO),
+    }
     return replace(context, health=health, serving=serving)
+
+
+def _being_patched(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
+    """Yield the VMs that may restart at any moment, for example because Azure Update Manager is patching them."""
+    for one in context.by_phase.staying if context.fleet.update.is_given else ():
+        if one.instance.is_patching and health[one.name] is Answer.YES:
+            yield one.name
 
 
 def _counted_by_scale_in(context: PlanningContext) -> set[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.candidates import rebalance
@@ -17,6 +16,7 @@ from controller.core.model.topology import REGION
 from controller.core.records.marks import without_traffic
 from controller.core.replace import marking
 from controller.core.rollout.failures import grace_period
+from controller.core.rollout.members import may_have_broken_template
 from controller.core.safety import disruption_blockers, limits
 from controller.core.safety.availability import count_serving
 from controller.core.safety.budget import budget_of, fleet_budget
@@ -33,9 +33,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.replace.marking import Work
     from controller.core.safety.availability import Availability
-
-_YOUNG = timedelta(days=1)
-"""If a younger VM does not serve, its template may be broken, so it is waited for."""
 
 
 class Floor:
@@ -206,11 +203,14 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     found, now = member.instance, context.now
-    is_young = found.created_at is None or now - found.created_at < _YOUNG
+    is_young = may_have_broken_template(member, now)
     # A substitute is not one of the desired VMs, so the floor is no lower without it.
     before = found.tags.get(REPLACES)
     is_successor = before in context.replacing or (is_young and before in context.pools)
-    is_young = is_young and not (candidate and candidate.reason is Reason.DRIFTED)
+    is_kept = (
+        candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
+    )
+    is_young = is_young and not is_kept
     if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
         return False
     is_settled = classify(found, now) not in {

@@ -41,12 +41,17 @@ def marks_before_request(
     key, moment = marks.key_of(member), values.next_minute(context.now)
     found = marks.request(marks.read_marks(context.observed), [member], action)
 
-    def begun(mark: Mark) -> Mark:
+    def started(mark: Mark) -> Mark:
         if action is Action.DRAIN:
-            return replace(mark.draining(context.now), waits=False)
+            # The availability is checked again before a provisional drain begins, which would undo ``--force``.
+            is_forced = bool(refusal(context, member, action))
+            begun = mark.draining(context.now)
+            return replace(
+                begun, waits=False, is_provisional=begun.is_provisional and not is_forced
+            )
         return replace(mark, waits=False, acted_at=moment)
 
-    return tuple(begun(mark) if mark.key == key else mark for mark in found)
+    return tuple(started(mark) if mark.key == key else mark for mark in found)
 
 
 def _too_few(context: PlanningContext, member: Member) -> str:

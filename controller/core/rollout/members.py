@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.serials import serial_of
@@ -11,6 +12,7 @@ from controller.core.records.progress import State
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -142,6 +144,12 @@ def is_new(member: Member, progress: Progress) -> bool:
 def was_created(member: Member, progress: Progress) -> bool:
     """Whether a VM was created after this rollout or rollback began."""
     return (serial_of(member.name) or 0) >= progress.first
+
+
+def may_have_broken_template(member: Member, now: datetime) -> bool:
+    """Whether a VM is so young that its template may be why it does not serve. Other work then waits for it."""
+    created = member.instance.created_at
+    return created is None or now - created < timedelta(days=1)
 
 
 def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:

@@ -130,14 +130,24 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
     ):
         return False
     has_begun = versions.CHANGING in (member.fingerprint or "")
-    # The VM that it replaces waits for it, so it cannot wait for that one.
-    is_substitute = member.instance.tags.get(REPLACES) in context.pools
-    if has_begun or is_substitute or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
+    is_awaited = member.instance.tags.get(REPLACES) in context.marks or (
+        members.may_have_broken_template(member, context.now)
+        and _has_replacements(context, pool, progress)
+    )
+    if has_begun or is_awaited or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
         return False
     others_serve = any(
         context.health[one.name] is Answer.YES for one in members.staying(context, pool)
     )
     return others_serve and not limits.is_meltdown(context.fleet, context.by_phase)
+
+
+def _has_replacements(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a rollout replaces any VM, which then waits until enough others serve."""
+    return any(
+        in_place.action_for(context, pool, progress, one) is Action.REPLACE
+        for one in members.outdated(context, pool, progress)
+    )
 
 
 def is_held(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

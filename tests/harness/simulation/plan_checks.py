@@ -203,11 +203,11 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         if not _is_substitute(observed, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
-    # VMs that are marked for replacement are deleted for that reason.
+    # VMs that are marked for replacement are deleted for that reason, and others after their drain.
     kept |= {
         one.instance
         for one in plan.disruptions
-        if one.stage is Stage.MARKED and one.action is Action.REPLACE
+        if one.stage in {Stage.MARKED, Stage.DRAINING} and one.action is Action.REPLACE
     }
     idle = [
         one.name
