@@ -16,13 +16,14 @@ from controller.core.candidates import (
 )
 from controller.core.candidates.candidate import Candidate, Effect, present_marks
 from controller.core.context.planning_context import once_per_context
-from controller.core.model.phase import Answer
+from controller.core.model.phase import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import suspension, windows
 from controller.core.rollout import advance, outage
 from controller.core.rollout.failures import progress_deadline
 from controller.core.safety import disruption_blockers, limits
 from controller.spec.values import Action, Process
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -56,6 +57,9 @@ CAUSES = (
 URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 _ON_ALL_VMS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
+_UNSEEN = Blocked(
+    Prevented.AVAILABILITY, "Azure shows no power state, so a person may have switched it off"
+)
 
 
 @once_per_context
@@ -126,7 +130,13 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         one = one.hindered(suspension.block(context.fleet, cause.process, context.now), effect)
     if one.reason is not Reason.ASKED and one.reason not in _REPAIRS:
         one = one.hindered(_outage(context, one), Effect.HALTS)
+        if one.member.instance.power_state is PowerState.UNKNOWN and _has_run(context, one):
+            one = one.hindered(_UNSEEN, Effect.HALTS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _has_run(context: PlanningContext, one: Candidate) -> bool:
+    return classify(one.member.instance, context.now) is not Phase.CREATING
 
 
 def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:

@@ -59,7 +59,7 @@ def _being_patched(context: PlanningContext, health: Mapping[str, Answer]) -> It
 def _counted_by_scale_in(context: PlanningContext) -> set[str]:
     """Return drained VMs that count as serving, so that the scale-in decides again whether it can do without them.
 
-    VMs that are being put back count, too, if the scale-in takes no further VM. Otherwise it would exchange the two for ever.
+    So do VMs that are being put back, or it would choose them again at once. No other VM is drained in their place meanwhile.
     """
     marks = context.marks if context.fleet.drain else {}
     chosen = {
@@ -67,9 +67,8 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
         for name, mark in marks.items()
         if mark.reason is Reason.SCALE_IN and context.blockers.may_delete(name)
     }
-    if not chosen or len(chosen) < context.surplus().total():
-        return chosen
-    return chosen | {name for name, mark in marks.items() if mark.reason is Reason.DRAIN_ENDED}
+    ending = {name for name, mark in marks.items() if mark.reason is Reason.DRAIN_ENDED}
+    return chosen | ending if ending and (context.surplus() or context.by_phase.outside) else chosen
 
 
 def _health(context: PlanningContext) -> Mapping[str, Answer]:

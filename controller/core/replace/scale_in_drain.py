@@ -6,11 +6,13 @@ pass and prefers them; those that it no longer needs are put back into service.
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.candidates.candidate import Candidate
 from controller.core.model.disruptions import Stage
+from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete
 from controller.core.records.marks import Mark, key_of
@@ -18,12 +20,16 @@ from controller.core.replace import drain, marking
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.model.steps import Approval
     from controller.core.replace.outcome import Outcomes
 
 _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
 _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
+_RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
 
 
 def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
@@ -39,7 +45,7 @@ def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
         if isinstance(step, Delete) and step.reason in _REASONS and not is_unapproved
         for victim in step.victims
     ]
-    drainer = _Drainer(outcomes)
+    drainer = _Drainer(outcomes, _short_pools(context, members.keys()))
     marked_first = sorted(candidates, key=lambda one: one.member.name not in context.marks)
     kept = {one.member.name for one in marked_first if not drainer.is_drained(one)}
     if not kept:
@@ -54,16 +60,33 @@ def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
     draft.deleted = [one for one in draft.deleted if one.name not in kept]
 
 
+def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
+    """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back."""
+    staying = [one.name for one in context.by_phase.staying if one.name not in leaving]
+    drained = {name for name, mark in context.marks.items() if mark.has_no_traffic}
+    serving: Counter[str | None] = Counter()
+    returning: set[str | None] = set()
+    for name in (one for one in staying if context.serving[one] is Answer.YES):
+        where = (context.pools[name].name, None)
+        if name in drained:
+            returning.update(where)
+        else:
+            serving.update(where)
+    wanted: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
+    return {one for one in returning if serving[one] < wanted.get(one, context.fleet.replicas)}
+
+
 class _Drainer:
     """Drains as many VMs as the tag has room for."""
 
-    def __init__(self, outcomes: Outcomes) -> None:
+    def __init__(self, outcomes: Outcomes, short: Collection[str | None]) -> None:
         context = outcomes.context
         new = (
             marking.full_length(context, one.member, one.action)
             for one in marking.select(context).new
         )
         self._outcomes = outcomes
+        self._short = short
         self._characters = marking.tag_room(context) - marking.used_length(context) - sum(new)
         self._voters = sum(
             mark is not None and marking.is_committed(mark) for mark in outcomes.marks.values()
@@ -76,8 +99,8 @@ class _Drainer:
         if not drain.is_needed(context, member):
             return True
         if obstacle := self._obstacle(one, before):
-            if before is None:
-                outcomes.add(one, None, Stage.PENDING, obstacle)
+            if before is None or (obstacle is _RETURNING and before.reason is Reason.SCALE_IN):
+                outcomes.add(one, before, Stage.PENDING, obstacle)
             return False
         mark, state = Mark(key_of(member), Reason.SCALE_IN).draining(context.now), drain.BEGINNING
         if before and before.drained_at:
@@ -98,6 +121,11 @@ class _Drainer:
         context = self._outcomes.context
         if context.fleet.quorum and self._voters:
             return _ONE_VOTER
+        pool = context.pools.get(one.member.name)
+        is_short = None in self._short or (pool is not None and pool.name in self._short)
+        is_out = before is not None and before.drained_at is not None and not before.is_provisional
+        if is_short and not is_out and context.health[one.member.name] is not Answer.NO:
+            return _RETURNING
         length = (
             0
             if before and before.has_no_traffic

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -94,7 +95,7 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
 
 def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
-    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
+    excused = replace(one, taken=frozenset()).others(pool, partial(_not_waited_for, truth))
     by_person = any(mark.stays_drained for mark in one.marks)
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
@@ -110,13 +111,14 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     return max(least, min(1, limits.wanted - limits.missing))
 
 
-def _not_waited_for(moment: Moment) -> frozenset[str]:
+def _not_waited_for(truth: LifecycleChecker, moment: Moment) -> frozenset[str]:
     """Return the VMs whose absence lowers the floor: people took them out of service, or they broke after a day or more."""
     return frozenset(
         name
         for name, vm in moment.vms.items()
         if (name in moment.marks and moment.marks[name].is_by_person)
         or vm.life.phase is Phase.DEALLOCATED
+        or (vm.life.phase is Phase.STOPPED and name in truth.stopped)
         or (name not in moment.serving and moment.at - vm.created_at > _DAY)
     )
 
@@ -260,10 +262,10 @@ def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
 
 
 def stopped_vms_are_left_alone(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
-    """I33: a VM that a person has stopped is not started, changed or replaced, unless a person asks for it."""
+    """I33: a VM that a person has stopped is not started, changed or replaced, unless a person asks for it or Azure evicts it."""
     is_known = truth.stopped.get(one.vm.name, float("inf")) < one.moments[0].at
     is_off = one.vm.life.phase in _OFF
-    if is_known and is_off and one.reason not in {"Asked", "ScaleIn"}:
+    if is_known and is_off and one.reason not in {"Asked", "ScaleIn", "Evicted"}:
         yield f"{one}: a person has stopped it"
 
 

@@ -43,9 +43,13 @@ def without_traffic(world: LifecycleWorld, now: Moment) -> Iterator[str]:
 
 def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
     """I20, I35: each pool has its VMs, which serve and run the template of the spec, or a working one after a rollback."""
-    left = left_by_people(world, now)
+    left, kept = left_by_people(world, now), _kept_after_eviction(world, fleet, now)
     for pool in fleet.pools:
-        vms = {name: one for name, one in now.vms.items() if pool_of(fleet, one) is pool}
+        vms = {
+            name: one
+            for name, one in now.vms.items()
+            if pool_of(fleet, one) is pool and name not in kept
+        }
         progress = now.rollout(pool)
         if progress is None or (progress.state is State.ROLLING and _can_prove(pool, vms, left)):
             invariant = "I36" if _outcomes(world, version_in(pool)) else "I35"
@@ -67,6 +71,17 @@ def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tup
             yield "I20", f"{fleet.name} wants {pool.replicas} and has {sorted(vms)}"
     if ":" in world.checker.tags_of(fleet.ref).get(tags.OPERATIONS, ""):
         yield "I20", f"the operations of {fleet.name} are not complete"
+
+
+def _kept_after_eviction(world: LifecycleWorld, fleet: Fleet, now: Moment) -> set[str]:
+    """Return the evicted VMs that a daemon reports as kept for a time, because all were deallocated at once."""
+    plans = (one.report.plan for one in world.states_of(fleet.ref) if one.report)
+    named = {one.instance for plan in plans if plan for one in plan.blocked if one.until}
+    return {
+        name
+        for name, one in now.vms.items()
+        if name in named and one.life.phase is Phase.DEALLOCATED and one.eviction_policy
+    }
 
 
 def _can_prove(pool: Pool, vms: dict[str, object], left: set[str]) -> bool:
@@ -100,6 +115,8 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
     outcomes = {found for one in broken for found in _outcomes(world, version_of(one))}
     if outcomes and (world.has_proven_bad_template or fleet.ref.name in world.checker.wiped):
         return "no working template is on record"
+    if outcomes and len(broken) > 1 and world.may_lack_templates:
+        return "without the earlier template, VMs with bad ones look like an outage"
     if fleet.quorum and _needs_only_voter(world, fleet):
         return "work on the only voter of a pool"
     for name, mark in now.marks.items():

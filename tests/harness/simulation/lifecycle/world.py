@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model import tags
 from controller.core.model.disruptions import Stage
 from controller.core.records import versions
 from controller.core.records.progress import State, word
@@ -273,7 +274,7 @@ class LifecycleWorld(World):
             for one in plan.disruptions
             if one.stage is not Stage.RESTING and one.instance not in left
         ]
-        if any(plan.steps or plan.leaving is not None for plan in plans):
+        if any(plan.steps or plan.creating or plan.leaving is not None for plan in plans):
             return None
         if not work and not any(endings.unfinished(self, fleet, now)):
             return ""
@@ -315,7 +316,7 @@ class LifecycleWorld(World):
         moments = [(self.spec_of(ref), self.checker.moment(ref)) for ref in self.refs]
         for fleet, now in moments:
             self._report_all("I36", endings.bad_template_is_not_proven(self, fleet, now))
-        if any(map(self._has_bad_vms, self.refs)):
+        if any(self._has_bad_vms(ref) or self._may_rebalance(ref) for ref in self.refs):
             return
         self.record.hit("calm checked")
         for number, hours in enumerate(_CALM_HOURS):
@@ -331,6 +332,11 @@ class LifecycleWorld(World):
     def _lasting_writes(self) -> int:
         """The number of writes, without those that remove orphaned resources, one in each pass."""
         return self.record.writes_without_renewals - self.record.sometimes["sent sweep"]
+
+    def _may_rebalance(self, ref: ScaleSetRef) -> bool:
+        """Whether rebalancing may begin later, when a size that Azure has refused is tried again."""
+        has_refusal = tags.UNAVAILABLE_SIZES in self.checker.tags_of(ref)
+        return has_refusal and self.spec_of(ref).rebalance is not None
 
     def _has_bad_vms(self, ref: ScaleSetRef) -> bool:
         """Whether VMs with a bad template are left, which may fail or be repaired at any time."""
