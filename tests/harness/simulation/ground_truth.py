@@ -15,6 +15,8 @@ from tests.harness.crash import is_off
 from tests.harness.simulation.change import Change, FleetView
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from controller.core.report.conditions import ConditionHistory
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
@@ -45,6 +47,7 @@ class GroundTruth:
     """
 
     replacements: frozenset[str] = frozenset()
+    seen_unhealthy: Collection[str] = ()
     """Reasons of deletions that the invariants of lifecycle worlds judge; none in other runs."""
 
     def __init__(self, world: World) -> None:

@@ -10,6 +10,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
+from controller.core.model.tags import LEAVING
 from controller.core.report.status import ConditionStatus
 from providers.base import PowerState
 
@@ -88,7 +89,7 @@ def ready_matches_observation(
         expected = False
     if condition.reason in _NOT_CHANGED and running >= wanted:
         expected = False
-    if _has_lifecycle_work(plan):
+    if _has_lifecycle_work(plan) or (seen.scale_set and LEAVING in seen.scale_set.tags):
         # Such work may keep a fleet from being ready although all VMs run. With a substitute, one more may exist.
         serving = running - sum(one.stage in _OUT_OF_SERVICE for one in plan.disruptions)
         is_outstanding = steps or any(one.is_outstanding for one in plan.disruptions)
@@ -96,7 +97,7 @@ def ready_matches_observation(
             yield f"Ready is True: {serving} serve, {wanted} wanted, and {plan.disruptions} go on"
         return
     if (ready is ConditionStatus.TRUE) is not expected and not plan.stuck:
-        yield f"Ready is {ready}: {running} of {present} run, {wanted} wanted, {len(plan.steps)} steps"
+        yield f"Ready is {ready}: {running} of {present} run, {wanted} wanted, {len(plan.steps)} steps: {condition.message}"
     if (
         ready is ConditionStatus.TRUE
         and view.true_counts

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from controller.core.model.tags import REPLACES
 from providers.base import Priority
 from providers.simulated.model.lifecycle import Phase
 from tests.harness.simulation.options import Coordination
@@ -23,6 +24,12 @@ _NEVER_SERVED = frozenset(
 )
 
 
+def _is_broken_substitute(truth: GroundTruth, change: Change, name: str) -> bool:
+    """Whether a VM was created for a replacement and is unhealthy, so that it is deleted rather than a stopped one."""
+    found = truth.record(change.ref, name)
+    return found is not None and REPLACES in found.tags and name in truth.seen_unhealthy
+
+
 def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     """I10: a process deletes only as many running VMs as there were above the desired number when it decided."""
     intent, counts = change.intent, change.true_counts
@@ -31,6 +38,7 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
         return
     deleted = [name for name in change.names if name in change.running]
     deleted = [name for name in deleted if intent.reasons.get(name) not in truth.replacements]
+    deleted = [name for name in deleted if not _is_broken_substitute(truth, change, name)]
     running, wanted = max(running for running, _ in counts), intent.fleet.replicas
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0

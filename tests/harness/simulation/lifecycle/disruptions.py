@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -95,7 +94,7 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
 
 def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
-    excused = replace(one, taken=frozenset()).others(pool, partial(_not_waited_for, truth))
+    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     by_person = any(mark.stays_drained for mark in one.marks)
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
@@ -111,14 +110,13 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     return max(least, min(1, limits.wanted - limits.missing))
 
 
-def _not_waited_for(truth: LifecycleChecker, moment: Moment) -> frozenset[str]:
-    """Return the VMs whose absence lowers the floor: people took them out of service, or they broke after a day or more."""
+def _not_waited_for(moment: Moment) -> frozenset[str]:
+    """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more."""
     return frozenset(
         name
         for name, vm in moment.vms.items()
         if (name in moment.marks and moment.marks[name].is_by_person)
-        or vm.life.phase is Phase.DEALLOCATED
-        or (vm.life.phase is Phase.STOPPED and name in truth.stopped)
+        or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and moment.at - vm.created_at > _DAY)
     )
 

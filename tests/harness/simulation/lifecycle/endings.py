@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.records.progress import Pause, State
 from controller.core.report.status import ConditionStatus
 from controller.spec.values import Action, OnFailure
@@ -17,6 +17,7 @@ from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.model.steps import Plan
     from controller.core.records.progress import Progress
     from controller.spec.values import Fleet, Pool
     from providers.simulated.model.records import InstanceRecord
@@ -75,8 +76,7 @@ def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tup
 
 def _kept_after_eviction(world: LifecycleWorld, fleet: Fleet, now: Moment) -> set[str]:
     """Return the evicted VMs that a daemon reports as kept for a time, because all were deallocated at once."""
-    plans = (one.report.plan for one in world.states_of(fleet.ref) if one.report)
-    named = {one.instance for plan in plans if plan for one in plan.blocked if one.until}
+    named = {one.instance for plan in _plans(world, fleet) for one in plan.blocked if one.until}
     return {
         name
         for name, one in now.vms.items()
@@ -111,12 +111,18 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
         progress = now.rollout(pool)
         if progress and progress.pause and _is_cause(world, fleet, progress):
             return f"paused: {progress.pause.name.lower().replace('_', ' ')}"
+        if progress and progress.state is State.ROLLED_BACK and _lacks_template(world, fleet):
+            return "the template of a rollback was lost"
     broken = [now.vms[name] for name in now.vms.keys() - now.healthy]
     outcomes = {found for one in broken for found in _outcomes(world, version_of(one))}
     if outcomes and (world.has_proven_bad_template or fleet.ref.name in world.checker.wiped):
         return "no working template is on record"
     if outcomes and len(broken) > 1 and world.may_lack_templates:
         return "without the earlier template, VMs with bad ones look like an outage"
+    return _availability_obstacle(world, fleet, now)
+
+
+def _availability_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
     if fleet.quorum and _needs_only_voter(world, fleet):
         return "work on the only voter of a pool"
     for name, mark in now.marks.items():
@@ -125,6 +131,21 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
             if is_needed and name in now.serving:
                 return "a request for the only VM of a pool"
     return "people have taken VMs out of service" if left_by_people(world, now) else ""
+
+
+def _lacks_template(world: LifecycleWorld, fleet: Fleet) -> bool:
+    """Whether a host may have lost its templates, and a daemon reports that it needs one."""
+    waits = (
+        one.reason
+        for plan in _plans(world, fleet)
+        for one in (*plan.blocked, *(work.waits for work in plan.disruptions if work.waits))
+    )
+    return world.may_lack_templates and Prevented.TEMPLATE_UNKNOWN in waits
+
+
+def _plans(world: LifecycleWorld, fleet: Fleet) -> list[Plan]:
+    reports = (one.report for one in world.states_of(fleet.ref) if one.report)
+    return [one.plan for one in reports if one.plan]
 
 
 def _needs_only_voter(world: LifecycleWorld, fleet: Fleet) -> bool:
