@@ -50,6 +50,14 @@ def fails_the_probe(web: RunningFleet, answer: HookResult) -> None:
     web.hooks.scripts["consul"] = consul
 
 
+def record_drain_of_first_vm(web: RunningFleet) -> None:
+    """Write what ``evenkeel drain`` writes."""
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    found = power.marks_before_request(context, seen.observed.members[0], Action.DRAIN)
+    web.write_tags({**web.tags, tags.LEAVING: marks.format_marks(found)})
+
+
 def test_failed_probe_ends_no_drain() -> None:
     """A VM whose hook makes its probe fail is not deleted while the hook answers pending."""
     web = RunningFleet(drain=WAIT)
@@ -179,10 +187,7 @@ def test_requested_drain_gets_its_whole_time() -> None:
     """If a command records a drain and connections are stopped only much later, a restart still waits for the timeout."""
     web = RunningFleet(drain={"timeoutMinutes": 10})
     web.missing = 1
-    seen = web.preview()
-    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
-    found = power.marks_before_request(context, seen.observed.members[0], Action.DRAIN)
-    web.write_tags({**web.tags, tags.LEAVING: marks.format_marks(found)})
+    record_drain_of_first_vm(web)
     web.skip(15)
     web.run(2)
     web.ask(vm(1), action=Action.RESTART)
@@ -232,3 +237,24 @@ def test_outage_ends_no_drain_early() -> None:
     web.region.make_unhealthy()
     web.run(5)
     assert web.sent("delete") == []
+
+
+def test_recorded_drain_checks_the_floor_again() -> None:
+    """A drain that a person has asked for waits if another voter fails before its connections are stopped."""
+    web = RunningFleet(quorum={}, drain={"timeoutMinutes": 1})
+    record_drain_of_first_vm(web)
+    web.region.make_unhealthy(vm(2))
+    web.run(3)
+    assert web.requests == []
+
+
+def test_scale_in_settles_during_an_outage() -> None:
+    """If the other pool fails while a VM is drained for a scale-in, that VM gets its connections back for good."""
+    web = RunningFleet(drain={"timeoutMinutes": 30}, **pools(burst=1, steady=2))
+    web.edit(**pools(burst=0, steady=2))
+    web.until(lambda: web.sent("drain"))
+    web.region.make_unhealthy(vm(2))
+    web.region.make_unhealthy(vm(3))
+    web.run(8)
+    assert (web.kinds(vm(1)), web.serving) == (["drain", "restore"], {vm(1)})
+    assert web.last.outcomes == ()

@@ -10,7 +10,7 @@ from controller.engine.reconcile.reconciler import apply_plan
 from controller.engine.services.interfaces import Services
 from controller.engine.services.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
-from providers.base import PowerOperation, Priority, TrafficChange
+from providers.base import InstallPatches, PowerOperation, Priority, TrafficChange
 from providers.simulated.model.scenario import (
     BadTemplate,
     Call,
@@ -326,3 +326,26 @@ def test_vm_without_probe_ends_operation() -> None:
     web.services = Services(web.hooks, MemoryTemplateStore())
     web.new_process()
     web.until(lambda: web.sent("restart") and vm(2) not in web.marks, 30)
+
+
+def test_vm_being_patched_does_not_count() -> None:
+    """While somebody else installs patches on a VM, no other one is restarted."""
+    web = RunningFleet(placement=ONE_ZONE, update=quick(maxSurge=0, maxUnavailable=1))
+    web.by_hand(vm(3), InstallPatches(web.fleet.pools[0].template.os))
+    web.edit(operations=[RESTART])
+    web.run(3)
+    assert web.last.observed.members[2].instance.is_patching
+    assert web.requests == []
+
+
+def test_repair_without_surge_waits_an_hour() -> None:
+    """Repair does not replace an unhealthy successor at once, also if its predecessor was deleted before it was created."""
+    repair = {"actions": ["Replace"], "graceMinutes": 1}
+    web = RunningFleet(
+        placement=ONE_ZONE, repair=repair, update=quick(maxSurge=0, maxUnavailable=1)
+    )
+    web.region.make_unhealthy(vm(1))
+    web.converge()
+    web.region.make_unhealthy(vm(4))
+    web.run(20)
+    assert web.names("delete") == [vm(1)]

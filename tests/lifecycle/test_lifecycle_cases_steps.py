@@ -290,3 +290,19 @@ def test_hold_empties_no_zone() -> None:
     web.hold(*web.marks)
     web.settle("Done")
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_waiting_unhealthy_vm_lowers_no_floor() -> None:
+    """An outdated VM that is unhealthy, and only waits for its turn, is no reason to delete a healthy one."""
+    web = RunningFleet(
+        replicas=5,
+        placement={"zones": ["1"]},
+        update=quick(0, maxSurge=1, maxUnavailable=1, progressDeadlineMinutes=30),
+        drain={"timeoutMinutes": 1},
+    )
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.one_pass()
+    web.region.make_unhealthy(min(web.vms.keys() - web.marks.keys()))
+    web.run(20)
+    assert len(web.serving) == 4
