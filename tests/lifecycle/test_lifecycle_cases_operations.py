@@ -22,6 +22,7 @@ from providers.simulated.model.scenario import (
     Cure,
 )
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
+from tests.harness.thorough import THOROUGH
 
 RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
 PATCHES = {"id": "kernel-12", "do": "InstallPatches", "members": "all"}
@@ -349,3 +350,16 @@ def test_repair_without_surge_waits_an_hour() -> None:
     web.region.make_unhealthy(vm(4))
     web.run(20)
     assert web.names("delete") == [vm(1)]
+
+
+# Only ``make thorough`` runs these slower stories.
+for slower in (
+    test_return_to_spot_ends_at_refusal,
+    test_suspended_repair_stops_no_request,
+    test_held_vm_stops_no_later_operation,
+    test_deallocated_vm_stops_no_patches,
+    test_large_budget_stalls_no_operation,
+    test_single_passes_replace_beside_unhealthy_vm,
+):
+    slower.__test__ = THOROUGH
+del slower  # or pytest would collect it a second time
