@@ -109,7 +109,7 @@ def select(context: PlanningContext) -> Selection:
         one, mark = candidates[member.name], marks.get(member.name)
         work = Work(one, mark) if mark and one.has_begun(mark) else None
         obstacle = places.take(one, work)
-        if obstacle and work and places.take_substitute(one):
+        if obstacle and work and _has_substitutes(context, one) and places.take_substitute(one):
             # It keeps its mark, or a scale-in would delete it or its substitute now.
             found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))
         elif obstacle:
@@ -119,6 +119,17 @@ def select(context: PlanningContext) -> Selection:
         else:
             found.new.append(one)
     return found
+
+
+def _has_substitutes(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a VM of the pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
+    pool = context.pools[one.member.name]
+
+    def find() -> bool:
+        members = context.members_of(pool, context.by_phase.staying)
+        return any(found.instance.tags.get(tags.REPLACES) in context.pools for found in members)
+
+    return context.cached((_has_substitutes, pool.name), find)
 
 
 def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:

@@ -66,7 +66,7 @@ def describe(one: PoolRollout) -> str:
             else "edit the template, or try again with `evenkeel rollout restart`"
         )
         return f"{words}; {waits}" if waits else words
-    verb = "is" if done == 1 else "are"
+    verb = "is" if 1 in {done, one.desired} else "are"
     words = f"rollout{where}: {share} {verb} up to date"
     if one.state != word(State.DONE):
         words += f", step {one.step} of {one.steps}"

@@ -123,6 +123,8 @@ def true_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
 
 
 def _availability_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> str:
+    if fleet.quorum and 2 * len(now.healthy) <= fleet.replicas <= len(now.vms):
+        return "too few voters are healthy to do without one that may be"
     if fleet.quorum and _needs_only_voter(world, fleet):
         return "work on the only voter of a pool"
     for name, mark in now.marks.items():
