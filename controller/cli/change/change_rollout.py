@@ -9,12 +9,19 @@ from controller.cli.change import instance_checks
 from controller.cli.change.scale_set_tags import CommandOptions, TagChange, open_access
 from controller.cli.inspect.fleet_context import context_of
 from controller.cli.inspect.load_specs import select_one
-from controller.cli.inspect.rollout_status import daemon_with_other_template
+from controller.cli.inspect.rollout_status import daemon_with_other_template, differs_from_record
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.model.tags import ROLLOUT
-from controller.core.records.progress import Pause, State, format_progress, read_progress
+from controller.core.records.progress import (
+    Pause,
+    State,
+    format_progress,
+    parse_progress,
+    read_progress,
+)
 from controller.core.rollout import advance, control
 from controller.core.rollout.control import Command
+from controller.spec.values import ReplacePolicy
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
@@ -73,13 +80,10 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
     title = context.fleet.title
     if context.fleet.absent:
         raise CommandError(f"fleet {title} has no rollouts, because its spec has state: Absent")
-    if host := daemon_with_other_template(context):
-        # The template of this spec must not become the target of the daemon's rollout. A pause cannot wait for that.
+    if error := _other_template(context):
+        # The template of this spec must not become the target of the rollout. A pause cannot wait for that.
         if action is not Command.PAUSE or pool:
-            raise CommandError(
-                f"the daemon on {host} uses another template for {title} than this spec has",
-                hint="use the same specs as the daemon, or wait until it has read them",
-            )
+            raise error
         stored = read_progress(context.observed).values()
         return format_progress(
             replace(one, pause=one.pause or Pause.ASKED, serving_since=None) for one in stored
@@ -93,7 +97,31 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
             f"rollout {action.value} {title} is not possible: {why}",
             hint=_NOT_STORED * ("not stored" in why),
         )
+    if action is Command.RESTART and context.fleet.update.replace is ReplacePolicy.NEVER:
+        progress = advance.advance(context)
+        chosen = (progress[name] for name in control.pools_for(context, action, pool))
+        if any(one.state is not State.ROLLED_BACK or one.good == one.target for one in chosen):
+            raise CommandError(
+                f"rollout restart {title} is not possible: it replaces VMs, and update.replace is Never",
+                hint="remove update.replace from the spec, or name the VMs in `evenkeel replace`",
+            )
     return control.after_command(context, action, pool)
+
+
+def _other_template(context: PlanningContext) -> CommandError | None:
+    """Return the error for a spec that is not the one with which the fleet is reconciled; None if it is."""
+    title = context.fleet.title
+    if host := daemon_with_other_template(context):
+        return CommandError(
+            f"the daemon on {host} uses another template for {title} than this spec has",
+            hint="use the same specs as the daemon, or wait until it has read them",
+        )
+    if differs_from_record(context):
+        return CommandError(
+            f"{title} was last reconciled with another template than this spec has",
+            hint="use the specs that were last applied; to apply this edit, run `evenkeel reconcile` first",
+        )
+    return None
 
 
 def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list[str]:
@@ -109,10 +137,16 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
     lines = [_DONE[action].format(subject)]
     if action is Command.RESTART and all(one.state is State.ROLLED_BACK for one in progress):
         lines = [f"Restarted: the template in the spec of {subject} is tried again"]
-    if action is Command.UNDO:
+    written = parse_progress(control.after_command(before, action, pool))
+    after = [written[one.key] for one in progress]
+    if action is Command.UNDO and all(one.state is State.DONE for one in after):
+        lines = [f"Undone: the restart of {subject} is withdrawn, and its remaining VMs are kept"]
+    elif action is Command.UNDO:
         lines.append(_UNDONE)
-    if action is Command.PROMOTE and is_paused:
-        lines.append(f"It stays paused until `evenkeel rollout resume {title}`.")
-    elif action is not Command.PAUSE:
-        lines.append(instance_checks.next_pass(before))
-    return lines
+    if action is Command.PAUSE:
+        return lines
+    if any(one.pause for one in after):
+        return [*lines, f"It stays paused until `evenkeel rollout resume {title}`."]
+    if is_paused and action is not Command.RESUME:
+        lines.append("This also ends the pause.")
+    return [*lines, instance_checks.next_pass(before)]

@@ -151,7 +151,7 @@ def _decide(
         and member.instance.power_state is PowerState.RUNNING
         and not is_changing
     ):
-        return Decision(member, _UNCHANGED, {}, ("It is already running.",))
+        return _already_running(context, member)
     _check(request, context, member)
     notes = (
         *instance_checks.overridden(context, member, action),
@@ -163,7 +163,14 @@ def _decide(
                 f"{member.name} cannot be drained while the spec suspends or removes its fleet",
                 hint=f"to {request.verb} it without a drain, add --force",
             )
-        wanted = marks.request(marks.read_marks(context.observed), [member], action)
+        # The mark of an earlier stop would make this one look complete, although somebody has started the VM since.
+        present = (
+            replace(one, acted_at=None, waits=True)
+            if one == mark and one.acted_at and not is_changing
+            else one
+            for one in marks.read_marks(context.observed)
+        )
+        wanted = marks.request(tuple(present), [member], action)
         first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
         return Decision(
             member,
@@ -191,6 +198,24 @@ def _marks_now(context: PlanningContext, member: Member, action: Action) -> tupl
     return tuple(
         drained if one.key == mark.key else one for one in marks.read_marks(context.observed)
     )
+
+
+def _already_running(context: PlanningContext, member: Member) -> Decision:
+    """Decide about the start of a VM that runs. It must not be switched off later for an earlier request."""
+    mark, runs = context.marks.get(member.name), "It is already running."
+    if mark is None or not mark.is_by_person or mark.action is Action.DRAIN or mark.acted_at:
+        return Decision(member, _UNCHANGED, {}, (runs,))
+    notes = (
+        f"{runs} The request to {mark.action.lower()} it is withdrawn.",
+        *_restoration(context, mark),
+    )
+    return Decision(member, _RECORDED, with_mark(context, member, mark.ended()), notes)
+
+
+def _restoration(context: PlanningContext, mark: Mark) -> tuple[str, ...]:
+    """Say that a pass has to undo the drain of a VM whose request ends."""
+    is_restored = mark.has_no_traffic and not mark.stays_drained
+    return ("Its drain is undone.", instance_checks.next_pass(context)) if is_restored else ()
 
 
 def _check(request: PowerRequest, context: PlanningContext, member: Member) -> None:
@@ -229,6 +254,8 @@ def _afterwards(request: PowerRequest, context: PlanningContext, member: Member)
         yield instance_checks.next_pass(context)
     if request.action is Action.DRAIN or (mark and _is_drained_by_person(mark)):
         yield f"It stays drained until `evenkeel drain {target} --cancel`."
+    elif request.action is Action.START and mark:
+        yield from _restoration(context, mark)
 
 
 def _is_drained_by_person(mark: Mark) -> bool:
@@ -254,9 +281,9 @@ def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -
             hint=f"to undo it, run `evenkeel start {context.fleet.title}/{member.name}`"
             * mark.is_by_person,
         )
-    is_restored = mark.has_no_traffic and not mark.stays_drained
-    notes = ("Its drain is undone.", instance_checks.next_pass(context)) if is_restored else ()
-    return Decision(member, _WITHDRAWN, with_mark(context, member, mark.ended()), notes)
+    return Decision(
+        member, _WITHDRAWN, with_mark(context, member, mark.ended()), _restoration(context, mark)
+    )
 
 
 async def _send(

@@ -16,7 +16,7 @@ from controller.cli.inspect.pass_results import end_code, exit_code
 from controller.cli.inspect.removed_specs import removed_specs
 from controller.cli.options.definitions import DEFAULT_TIMEOUT_SECONDS
 from controller.cli.options.suggested_command import suggested_command
-from controller.cli.output.progress import progress
+from controller.cli.output.progress import DrainAnswers, progress
 from controller.cli.terminal.exit_codes import Exit
 from controller.cli.terminal.screen import shorten
 from controller.core.later_steps import with_later_steps
@@ -191,6 +191,7 @@ def _until_converged(
     printer, fleets = request.printer, leases.fleets
     timeout = DEFAULT_TIMEOUT_SECONDS if request.timeout is None else request.timeout
     named = {fleet.title: fleet for fleet in fleets}
+    answers = DrainAnswers()
     with progress(named, printer.err, printer.message, leases.composition.clock.now) as note:
 
         async def all_passes(fenced: Composition) -> Convergence:
@@ -199,7 +200,7 @@ def _until_converged(
                 fenced.provider,
                 fenced.clock,
                 timeout_seconds=timeout,
-                on_pass=_with_log(printer, note),
+                on_pass=_with_log(printer, note, answers),
                 wrap_provider=wrap_provider,
                 services=fenced.services,
             )
@@ -207,12 +208,17 @@ def _until_converged(
             return found
 
         ended = leases.run(all_passes)
+    for warning in answers.warnings():
+        printer.message(printer.err.wrap(f"evenkeel: warning: {warning}", "  ", first=""))
     return Result(tuple(fleets), ended.reports, dry_run=False, ended=ended)
 
 
-def _with_log(printer: Printer, note: Callable[[PassReport], None]) -> Callable[[PassReport], None]:
+def _with_log(
+    printer: Printer, note: Callable[[PassReport], None], answers: DrainAnswers
+) -> Callable[[PassReport], None]:
     def both(report: PassReport) -> None:
         note(report)
+        answers.note(report)
         _log(printer, [report])
 
     return both

@@ -10,6 +10,7 @@ from controller.cli.inspect.observe_fleets import fleet_views_of
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import approval_lines, fleet_head, plan_text
 from controller.cli.output.zone_picture import current_rows, draw
+from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Create, Delete
 from controller.core.report.spec_match import APPROVAL_NEEDED
 from controller.engine.reconcile.converge import EndReason
@@ -18,7 +19,7 @@ from controller.formats.documents.plan_document import plan_document
 from controller.formats.redact import ByName
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
-from controller.formats.views.phrases import counted
+from controller.formats.views.phrases import counted, moment
 from controller.formats.views.plan_rows import (
     PlanView,
     Unplanned,
@@ -29,6 +30,7 @@ from controller.formats.views.plan_rows import (
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
+    from datetime import datetime
 
     from controller.cli.terminal.printer import Printer
     from controller.cli.terminal.screen import Screen
@@ -49,6 +51,7 @@ _DONE = {
     Verb.APPROVE: "recorded approval",
     Verb.DELETE_SET: "scale set deletion",
     Verb.OPERATE: "extension installation",
+    Verb.TRAFFIC: "backend pool change",
     Verb.SWEEP: "orphaned resource",
 }
 
@@ -137,7 +140,7 @@ def done_text(result: Result, screen: Screen) -> str:
     lines = [
         screen.wrap(f"{report.fleet}: {words}", "    ", first="")
         for report in result.reports
-        if (words := accepted_words(report.outcomes))
+        if (words := accepted_words(report))
     ]
     outcomes = [one for report in result.reports for one in report.outcomes]
     if any(one.accepted and one.verb in _DONE for one in outcomes):
@@ -149,9 +152,13 @@ def done_text(result: Result, screen: Screen) -> str:
     return "\n" + "\n".join(lines) + "\n" if lines else ""
 
 
-def accepted_words(outcomes: Sequence[Outcome]) -> str:
+def accepted_words(report: PassReport) -> str:
     """Return counts such as ``accepted: 1 scale set, 6 creations; rejected: 1``; empty if there were no changes."""
-    parts = change_counts(Counter(one.verb for one in outcomes if one.accepted))
+    outcomes = report.outcomes
+    accepted = [one for one in outcomes if one.accepted]
+    operated = {step.instance for step in report.plan.operations} if report.plan else set()
+    operations = sum(one.verb is Verb.OPERATE and one.instance in operated for one in accepted)
+    parts = change_counts(Counter(one.verb for one in accepted), operations)
     refused = sum(one.error is not None for one in outcomes)
     unsent = sum(not one.accepted and one.error is None for one in outcomes)
     if not (parts or refused or unsent):
@@ -161,9 +168,17 @@ def accepted_words(outcomes: Sequence[Outcome]) -> str:
     return words + (f"; not sent: {unsent}" if unsent else "")
 
 
-def change_counts(changes: Counter[Verb]) -> list[str]:
-    """Return counts such as ``1 scale set`` and ``6 creations``."""
-    return [counted(changes[verb], noun) for verb, noun in _DONE.items() if changes[verb]]
+def change_counts(changes: Counter[Verb], operations: int) -> list[str]:
+    """Return counts such as ``1 scale set`` and ``6 creations``.
+
+    ``operations`` are restarts and the like, which have the same verb as the installation of an extension.
+    """
+    changes = changes - Counter({Verb.OPERATE: operations})
+    counts = [
+        *((changes[verb], noun) for verb, noun in _DONE.items()),
+        (operations, "VM operation"),
+    ]
+    return [counted(count, noun) for count, noun in counts if count]
 
 
 def end_text(result: Result, ended: Convergence, screen: Screen, *, command: str) -> str:
@@ -196,14 +211,32 @@ def _needing_action(reports: Sequence[PassReport]) -> str:
         if report.plan and any(one.stuck for one in report.plan.rollouts)
     ]
     if stuck and stuck == names:
-        verb = "is" if len(stuck) == 1 else "are"
-        return (
-            f"the rollout of {', '.join(stuck)} {verb} stuck, because a VM does not serve; "
-            "repair the VM, or undo the edit of the spec"
+        words = (
+            "rollout of {} is stuck and needs"
+            if len(stuck) == 1
+            else "rollouts of {} are stuck and need"
         )
+        return f"the {words.format(', '.join(stuck))} your action"
+    windows = [_next_window(report) for report in reports if not report.converged]
+    if windows and all(windows):
+        verb, first = "waits" if len(names) == 1 else "wait", min(filter(None, windows))
+        return f"{', '.join(names)} {verb} for a window that opens at {moment(first)}, after the timeout"
     if len(names) == 1:
         return f"{names[0]} does not match its spec and needs your action"
     return f"{', '.join(names)} do not match their specs and need your action"
+
+
+def _next_window(report: PassReport) -> datetime | None:
+    """Return when the window opens for which a fleet waits; None if it waits for none, or for a person."""
+    if report.plan is None or report.plan.obstacles or report.awaits_approval:
+        return None
+    outstanding = [one for one in report.plan.disruptions if one.is_outstanding]
+    if any(one.needs_person for one in outstanding):
+        return None
+    waits = (one.waits for one in outstanding if one.waits)
+    return min(
+        (one.until for one in waits if one.reason is Prevented.WINDOW and one.until), default=None
+    )
 
 
 def _final_state(fleet_view: FleetView, screen: Screen, command: str) -> list[str]:

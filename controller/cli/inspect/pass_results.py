@@ -8,6 +8,7 @@ from controller.cli.terminal.exit_codes import Exit
 from controller.engine.reconcile.converge import EndReason
 from controller.engine.reconcile.pass_report import Verdict
 from controller.formats.views.error_explanations import explain_failure
+from controller.formats.views.plan_rows import totals_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -36,7 +37,8 @@ def exit_code(reports: Sequence[PassReport], *, broken: bool, detailed: bool) ->
     # As in terraform plan, pending changes are success unless --detailed-exitcode is given.
     if not detailed:
         return Exit.DONE
-    if any(one.plan is not None and (one.plan.later or one.plan.released) for one in reports):
+    totals = totals_of([one.plan for one in reports if one.plan is not None])
+    if totals.later or totals.released:
         found.add(Verdict.CHANGES)
     return next((code for verdict, code in _PENDING if verdict in found), Exit.DONE)
 

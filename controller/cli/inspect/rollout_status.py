@@ -10,7 +10,7 @@ from controller.cli.inspect.rollout_text import RolloutStatus, status_document, 
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER
-from controller.core.records.progress import read_progress
+from controller.core.records.progress import parse_progress, read_progress
 from controller.core.rollout import advance
 
 if TYPE_CHECKING:
@@ -41,6 +41,15 @@ def status_of(fleet: Fleet, report: PassReport) -> RolloutStatus:
     if report.plan is None or report.status is None:
         raise CommandError(f"fleet {fleet.title} could not be planned")
     return RolloutStatus(context, report.plan, report.status)
+
+
+def differs_from_record(context: PlanningContext) -> bool:
+    """Whether the fleet was last reconciled with other templates or pools than this spec has."""
+    own = parse_progress(advance.tag_value(context, advance.advance(context).values()))
+    return any(
+        key not in own or own[key].target != one.target
+        for key, one in read_progress(context.observed).items()
+    )
 
 
 def daemon_with_other_template(context: PlanningContext) -> str:

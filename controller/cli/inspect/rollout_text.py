@@ -11,9 +11,11 @@ from controller.cli.terminal.screen import Paint, legible
 from controller.core.model.disruptions import Stage
 from controller.core.model.phase import Answer, Phase, classify
 from controller.core.model.reasons import Prevented, Reason
+from controller.core.records.progress import Pause
 from controller.core.report import disruption_notes
 from controller.core.report.phrases import some, time_of_day
 from controller.core.report.status import ConditionStatus
+from controller.core.rollout import advance
 from controller.formats.text import time_text
 from controller.formats.views.phrases import place_of
 from controller.spec.values import Action
@@ -164,6 +166,10 @@ def _last_lines(found: RolloutStatus) -> Iterator[str]:
         yield f"no rollouts, because {why}: edits of the template reach only new VMs"
     if any(one.idle and one.outdated for one in plan.rollouts):
         yield f"outdated VMs are only reported; to replace them: `evenkeel rollout restart {fleet.title}`"
+    if plan.rollouts and any(
+        one.pause is Pause.ASKED for one in advance.advance(found.context).values()
+    ):
+        yield f"paused by a person; to continue: `evenkeel rollout resume {fleet.title}`"
     if any(one.is_rolled_back for one in plan.rollouts):
         yield f"The fleet does not match its spec. Edit the template, or try it again with `evenkeel rollout restart {fleet.title}`."
     if found.stalled and not found.stalled.startswith("RolledBack"):

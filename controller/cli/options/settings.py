@@ -16,9 +16,17 @@ if TYPE_CHECKING:
 COMMAND_LINE_ONLY = {
     "force": "--force",
     "deleteDataDisks": "--delete-data-disks",
+    "eraseOsDisk": "--erase-os-disk",
     "cancel": "--cancel",
+    "until": "--until",
+    "pool": "--pool",
+    "from": "--from",
+    "failing": "--failing",
 }
-"""Flags that are no settings, by key. They decide about single VMs, and no flag could switch such a default off."""
+"""Options that are no settings, by key. They decide about single VMs or edits, and no flag could switch such a default off."""
+
+_NO_SETTINGS = frozenset({("hold", "for"), ("simulate", "base"), ("simulate", "rollout")})
+"""The same, by command, where the key has another meaning in a config file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,8 +81,12 @@ def _below(group: click.Group, context: click.Context, path: tuple[str, ...]) ->
             yield from _below(command, context, (*path, name))
         elif command is not None:
             for option in command.params:
-                if isinstance(option, click.Option) and key_of(option) not in COMMAND_LINE_ONLY:
+                if isinstance(option, click.Option) and _is_setting(name, key_of(option)):
                     yield Setting((*path, name), key_of(option), option, command)
+
+
+def _is_setting(command: str, key: str) -> bool:
+    return key not in COMMAND_LINE_ONLY and (command, key) not in _NO_SETTINGS
 
 
 def _value_of(

@@ -14,7 +14,10 @@ from typing import TYPE_CHECKING
 from controller.cli.output.zone_picture import compact, current_rows
 from controller.cli.terminal.columns import pad
 from controller.core.model.disruptions import Stage
+from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.records import hook_answers
 from controller.core.report.disruption_notes import is_watched
+from controller.core.report.phrases import some
 from controller.engine.reconcile.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -28,6 +31,7 @@ if TYPE_CHECKING:
     from controller.cli.output.zone_picture import DomainRow
     from controller.cli.terminal.screen import Screen
     from controller.core.model.disruptions import Disruption
+    from controller.core.model.hooks import HookAnswer
     from controller.core.model.steps import Plan
     from controller.engine.reconcile.pass_report import PassReport
     from controller.spec.values import Fleet
@@ -80,6 +84,28 @@ class LineProgress:
         elapsed = human_duration((report.ended_at - self.started).total_seconds())
         head = f"{elapsed:>6}  {pad(report.fleet, max(map(len, self.fleets)))}  "
         self.write(head + progress.text(self.screen, len(head)))
+
+
+@dataclass(slots=True)
+class DrainAnswers:
+    """The last answer of each hook about each drained VM. A drain goes on at its timeout, and then nothing else shows them."""
+
+    _last: dict[tuple[str, str, str], HookAnswer] = field(default_factory=dict)
+
+    def note(self, report: PassReport) -> None:
+        """Add the answers of a pass."""
+        for one in report.memory.hook_answers:
+            if one.call.phase is HookPhase.DRAIN:
+                self._last[report.fleet, one.call.member, one.call.hook] = one
+
+    def warnings(self) -> Iterator[str]:
+        """Describe the hooks that have not answered done, equal answers together."""
+        names: dict[tuple[str, str], list[str]] = {}
+        for (fleet, member, _), one in self._last.items():
+            if one.result is not HookResult.DONE:
+                names.setdefault((fleet, hook_answers.describe(one.call, one)), []).append(member)
+        for (fleet, words), members in names.items():
+            yield f"{fleet}: the last answer about {some(members)}: {words}"
 
 
 @dataclass(frozen=True, slots=True)

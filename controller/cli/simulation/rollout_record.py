@@ -63,10 +63,15 @@ class RolloutRecord:
         if plan is None or status is None:
             return
         seconds = round((report.ended_at - self.start).total_seconds())
-        # A fleet that has stopped takes further passes while others continue.
-        if report.changed or before is None or before.status != status:
-            self.seconds = seconds
         self.last = report
+        # The passes that only confirm the end of a rollout do not count.
+        if (
+            report.changed
+            or before is None
+            or before.status != status
+            or self.result == "Unfinished"
+        ):
+            self.seconds = seconds
         self.serving.add(status.ready)
         self.most = max(self.most, plan.observed)
         in_place = {

@@ -38,6 +38,10 @@ if TYPE_CHECKING:
     from providers.base import Provider
 
 _SET_UP_SECONDS = 6 * SECONDS_PER_HOUR
+_WITHOUT_HEALTH = (
+    "Without template.health, only a VM that does not boot counts as failed. "
+    "If only the application fails, there is no rollback, and all VMs get the template."
+)
 _OTHER_DATA = "ZWFybGllcg=="
 
 
@@ -246,15 +250,18 @@ def _faults(before: Fleet, after: Fleet, plan: Plan) -> Iterator[BadTemplate]:
     for step in plan.steps:
         if isinstance(step, Create) and step.pool in rolling and not step.version:
             # Without a health extension, Azure shows only a failed creation.
-            has_health = "ApplicationHealth" in json.dumps(
-                list(extensions_in(pools[step.pool].template))
-            )
             outcome = (
-                TemplateOutcome.NEVER_HEALTHY if has_health else TemplateOutcome.PROVISIONING_FAILS
+                TemplateOutcome.NEVER_HEALTHY
+                if _has_health(pools[step.pool])
+                else TemplateOutcome.PROVISIONING_FAILS
             )
             yield BadTemplate(contains=step.instance, outcome=outcome)
         elif isinstance(step, Operate) and step.instance in in_place:
             yield from (BadTemplate(contains=text) for text in _new_texts(before, step))
+
+
+def _has_health(pool: Pool) -> bool:
+    return "ApplicationHealth" in json.dumps(list(extensions_in(pool.template)))
 
 
 def _new_texts(before: Fleet, step: Operate) -> list[str]:
@@ -287,3 +294,5 @@ def _lines(record: RolloutRecord, request: SimulateRequest, edit: Edit) -> Itera
     )
     yield from record.timeline_lines(screen)
     yield from record.summary_lines(screen)
+    if edit.fails and not all(map(_has_health, record.fleet.pools)):
+        yield screen.wrap(_WITHOUT_HEALTH, "    ", first="  ")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.change.reconcile_output import change_counts
 from controller.cli.output.list_items import event_entry
+from controller.core.report.events import EventReason
 from controller.formats.text import time_text
 from controller.formats.views.phrases import counted
 from providers.middleware import Call
@@ -83,7 +84,8 @@ def _final_state(history: FleetHistory, start: datetime) -> Iterator[str]:
 
 def _work(history: FleetHistory) -> str:
     passes = "1 pass" if history.passes == 1 else f"{history.passes} passes"
-    return f"{passes}; accepted changes: {', '.join(change_counts(history.changes)) or 'none'}"
+    operations = sum(one.reason == EventReason.OPERATION_REQUESTED for one in history.events)
+    return f"{passes}; accepted changes: {', '.join(change_counts(history.changes, operations)) or 'none'}"
 
 
 def _blocked(history: FleetHistory) -> Iterator[str]:

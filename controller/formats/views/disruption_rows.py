@@ -10,6 +10,7 @@ from controller.core.model.hooks import HookPhase
 from controller.core.model.reasons import Reason
 from controller.core.report import disruption_notes, rollout_notes
 from controller.core.report.phrases import some
+from controller.core.safety.budget import restarts_with_substitute
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -129,6 +130,14 @@ def hook_sentences(fleet: Fleet | None, plan: Plan) -> Iterator[str]:
     for hook, phase in later_hooks(fleet, plan) if fleet else ():
         what = "to drain VMs" if phase is HookPhase.DRAIN else "as a gate of the rollout"
         yield f"hook {hook} is called in later passes {what}"
+
+
+def substitute_sentences(fleet: Fleet | None, plan: Plan) -> Iterator[str]:
+    """Name the VMs that serve during operations and maintenance, which the forecast leaves out."""
+    planned = {Reason.OPERATION, Reason.MAINTENANCE}
+    has_work = any(one.reason in planned for one in changed_in_place(plan))
+    if fleet and has_work and restarts_with_substitute(fleet):
+        yield "additional VMs within maxSurge serve meanwhile and are deleted afterwards; the summary may not count them"
 
 
 def change_sentences(plan: Plan) -> Iterator[str]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import (
     Create,
@@ -27,8 +28,10 @@ from controller.formats.views.disruption_rows import (
     changed_in_place,
     disruption_rows,
     hook_sentences,
+    substitute_sentences,
 )
 from controller.formats.views.phrases import counted, moment, place_of
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -114,6 +117,7 @@ class PlanView:
         return [
             *(shorter.get(note, note) for note in notes_of(plan) if note not in shown),
             *change_sentences(plan),
+            *substitute_sentences(seen.fleet if seen else None, plan),
             *hook_sentences(seen.fleet if seen else None, plan),
         ]
 
@@ -199,10 +203,15 @@ def later_rows(view: PlanView) -> tuple[Row, ...]:
 
 
 def _changed_later(plan: Plan) -> list[Disruption]:
-    """Return the work on VMs that stay for which this pass sends no request."""
+    """Return the work on VMs that stay for which a later pass sends a request. Only a change in place has several."""
     now = {step.instance for step in plan.steps if isinstance(step, _CHANGES)}
     handled = now | _deleted(plan)
-    return [one for one in changed_in_place(plan) if one.instance not in handled]
+    return [
+        one
+        for one in changed_in_place(plan)
+        if one.instance not in handled
+        and (one.action is Action.UPDATE or one.stage not in {Stage.IN_PROGRESS, Stage.RESTORING})
+    ]
 
 
 def _deleted(plan: Plan) -> set[str]:

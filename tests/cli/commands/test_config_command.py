@@ -104,6 +104,8 @@ def test_closed_system_directory_is_no_error(tmp_path: Path) -> None:
         ("force: true", "1:1", "pass --force on the command line"),
         ("stop: {force: true}", "1:8", "pass --force on the command line"),
         ("deleteDataDisks: true", "1:1", "pass --delete-data-disks on the command line"),
+        ("eraseOsDisk: true", "1:1", "pass --erase-os-disk on the command line"),
+        ("pool: a", "1:1", "pass --pool on the command line"),
         ("replace: {cancel: true}", "1:11", "pass --cancel on the command line"),
         ("verbose: true", "1:10", "expected a whole number, found `true`"),
         ("reconcile: {dryRun: yes}", "1:21", "expected `true` or `false`, found string `yes`"),
@@ -162,3 +164,11 @@ def test_view_shows_no_secrets(shell: Shell) -> None:
         ran = shell.run("config", "view", *words, env=env)
         assert "hunter2" not in ran.out
         assert "https://me:***@localhost:1" in ran.out
+
+
+def test_settings_of_other_commands(shell: Shell) -> None:
+    """The settings ``for`` of ``wait`` and ``base`` of ``reconcile`` do not apply to options with that name and another meaning."""
+    path = shell.converged(replicas=2)
+    shell.write("c.yaml", "{for: condition=Ready, base: origin/main}")
+    for words in (("hold", "web/web-000001"), ("simulate", path, "--hours", "0.1")):
+        assert shell.run("--config", "c.yaml", *words).code == 0

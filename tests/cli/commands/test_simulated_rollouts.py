@@ -80,3 +80,17 @@ def test_nothing_to_simulate(shell: Shell) -> None:
     assert (ran.code, "add `update: {}`" in ran.err) == (1, True)
     ran = shell.run("simulate", _spec(shell, ""), "--rollout", "--hours", "0.05")
     assert (ran.code, "Unfinished after" in ran.out) == (1, True)
+
+
+def test_unfinished_rollout_lasts_all_the_hours(shell: Shell) -> None:
+    """A rollout that is still in its bake time at the end has taken all the simulated time."""
+    path = _spec(shell, "steps: [{members: 1, bakeMinutes: 600}]")
+    assert "Unfinished after 12m" in shell.run("simulate", path, "--rollout", "--hours", "0.2").out
+
+
+def test_failure_without_health(shell: Shell) -> None:
+    """Without ``health``, the simulated rollback comes with the warning that a failing application causes none."""
+    text = (shell.folder / shell.spec(replicas=2)).read_text(encoding="utf-8")
+    path = shell.write("web.yaml", text + "  update: {progressDeadlineMinutes: 3}\n")
+    said = " ".join(shell.run("simulate", path, "--failing").out.split())
+    assert "If only the application fails, there is no rollback" in said

@@ -15,6 +15,7 @@ from controller.cli.options.recording import RecordingOptions
 from controller.cli.terminal.exit_codes import CommandError
 from controller.cli.terminal.printer import Printer
 from controller.spec.values import Action
+from providers.base import PowerOperation
 from providers.middleware import Middleware
 from tests.cli.commands.instances.running_fleet import PATH, RunningFleet, words
 
@@ -240,3 +241,54 @@ def test_stop_outlasts_a_drain(shell: Shell) -> None:
     )
     assert shell.run("stop", "web/web-000001").code == 0
     assert shell.run("start", "web/web-000001", "--dry-run").code == 0
+
+
+def test_start_withdraws_a_stop_that_waits(shell: Shell) -> None:
+    """A VM that is started while its stop waits for the drain keeps running."""
+    fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 1}")
+    shell.run("stop", "web/web-000001")
+    assert "The request to stop it is withdrawn" in words(shell.run("start", "web/web-000001").out)
+    assert fleet.reconcile().code == 0
+
+
+def test_second_stop_after_a_start_elsewhere(shell: Shell) -> None:
+    """A VM that was started in the portal is stopped again, and ``start`` says that only a pass undoes its drain."""
+    fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 1}")
+    shell.run("stop", "web/web-000001")
+    fleet.reconcile()
+    (spec,) = read_specs([str(shell.folder / PATH)]).fleets
+    with fleet.opened() as opened:
+        opened.run(opened.provider.operate(spec.ref, "web-000001", PowerOperation.START))
+        opened.run(opened.clock.sleep(600))
+    shell.run("stop", "web/web-000001")
+    fleet.reconcile()
+    assert fleet.states()["web-000001"] == "Stopped"
+    assert "--until-converged" in shell.run("start", "web/web-000001").out
+
+
+def test_restart_is_reported_as_it_is(shell: Shell) -> None:
+    """A pass calls a restart no installation, and a restart that was sent is no change of a later pass."""
+    RunningFleet.create(shell, "drain: {timeoutMinutes: 1}")
+    shell.run("restart", "web/web-000001")
+    said = ""
+    while "VM operation" not in said and said.count("Plan:") < 8:
+        said += words(shell.run("reconcile", PATH).out)
+        with RunningFleet(shell).opened() as opened:
+            opened.run(opened.clock.sleep(90))
+            assert opened.region is not None
+            opened.region.world.changes += 1
+    assert ("accepted: 1 backend pool change" in said, "installation" in said) == (True, False)
+    assert "accepted: 1 VM operation" in said
+    assert "0 to change" in shell.run("reconcile", PATH, "--dry-run").out
+
+
+def test_failing_hook_is_reported(shell: Shell) -> None:
+    """``--until-converged`` warns about a hook that has failed, although the drain went on at its timeout."""
+    fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 1, hooks: [sessions]}")
+    shell.write("c.yaml", "hooks: {sessions: {command: [./missing.py]}}")
+    fleet.edit("replicas: 3", "replicas: 2")
+    ended = shell.run("--config", "c.yaml", "reconcile", PATH, "--until-converged")
+    assert ended.code == 0
+    assert "warning: web: the last answer about web-000003: hook sessions failed" in words(
+        ended.err
+    )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from textwrap import indent
 from typing import TYPE_CHECKING
 
@@ -245,3 +245,73 @@ def test_one_pool_is_paused(shell: Shell) -> None:
     assert "no pool c" in shell.run("rollout", "pause", "web", "--pool", "c").err
     assert "web (pool b)" in shell.run("rollout", "pause", "web", "--pool", "b").out
     assert [one["state"] == "Paused" for one in fleet.status()["pools"]] == [False, True]
+
+
+def test_other_spec_without_daemon_keeps_the_record(shell: Shell) -> None:
+    """Where a pipeline reconciles, commands with an older checkout neither end a rollback nor pretend to undo something."""
+    fleet = RunningFleet.create(shell, "update: {steps: []}", replicas=2)
+    fleet.edit()
+    fleet.reconcile("--timeout", "1")
+    fleet.edit("sizeGiB: 128", "sizeGiB: 256")
+    for action in ("undo", "restart", "promote", "resume"):
+        ran = shell.run("rollout", action, "web")
+        assert (ran.code, "last reconciled with another template" in words(ran.err)) == (1, True)
+    fleet.edit("sizeGiB: 256", "sizeGiB: 128")
+    assert shell.run("rollout", "undo", "web").code == 0
+    fleet.edit("sizeGiB: 128", "sizeGiB: 64")
+    assert shell.run("rollout", "pause", "web").code == 0
+    fleet.edit()
+    assert fleet.status()["pools"][0]["state"] == "RolledBack"
+    assert "`evenkeel rollout resume web`" in words(shell.run("rollout", "status", "web").out)
+    assert "ends the pause" in shell.run("rollout", "restart", "web").out
+
+
+def test_rollout_that_cannot_replace(shell: Shell) -> None:
+    """With ``replace: Never`` a restart, which could not end, is refused, and no VM is blamed for an edit that is stuck."""
+    fleet = RunningFleet.create(shell, "update: {replace: Never}", replicas=2)
+    ran = shell.run("rollout", "restart", "web")
+    assert (ran.code, "update.replace is Never" in words(ran.err)) == (1, True)
+    fleet.edit()
+    assert "the rollout of web is stuck and needs your action" in words(fleet.reconcile().out)
+
+
+def test_closed_window_needs_no_action(shell: Shell) -> None:
+    """If the window opens after the timeout, ``--until-converged`` says when, and asks for no action."""
+    fleet = RunningFleet.create(
+        shell, "update: {windows: {deny: [{from: 2000-01-01, until: 2000-01-02}]}}", replicas=2
+    )
+    with fleet.opened() as opened:
+        last = opened.clock.now + timedelta(days=2)
+    fleet.edit("2000-01-02", f"{last:%Y-%m-%d}")
+    fleet.edit()
+    ended = fleet.reconcile()
+    assert (ended.code, "needs your action" in words(ended.out)) == (1, False)
+    assert f"window that opens at {last + timedelta(days=1):%Y-%m-%d} 00:00 UTC" in words(ended.out)
+
+
+def test_change_in_place_is_pending(shell: Shell) -> None:
+    """``--detailed-exitcode`` reports a rollout in place, although its first pass changes no VM."""
+    fleet = RunningFleet.create(shell, "update: {}", replicas=2)
+    fleet.edit("port: 80", "port: 81")
+    assert shell.run("reconcile", PATH, "--dry-run", "--detailed-exitcode").code == 2
+
+
+def test_undo_withdraws_a_restart(shell: Shell) -> None:
+    """The undo of a restart says that the VMs are kept, and neither names an earlier template nor the end of a pause."""
+    RunningFleet.create(shell, "update: {}", replicas=2)
+    for action in ("restart", "pause"):
+        shell.run("rollout", action, "web")
+    assert words(shell.run("rollout", "undo", "web").out) == (
+        "Undone: the restart of web is withdrawn, and its remaining VMs are kept "
+        "It stays paused until `evenkeel rollout resume web`."
+    )
+
+
+@pytest.mark.parametrize(("block", "has_one"), [("update: {}", True), ("quorum: {}", False)])
+def test_plan_names_the_additional_vm(shell: Shell, block: str, *, has_one: bool) -> None:
+    """The plan of an operation says so if additional VMs serve meanwhile."""
+    fleet = RunningFleet.create(shell)
+    spot = "spot: {baseRegular: 2, regularPercentageAboveBase: 50, evictionPolicy: Delete}"
+    fleet.edit(spot, f"{block}\n  operations: [{{id: a, do: Restart, members: all}}]")
+    said = words(shell.run("reconcile", PATH, "--dry-run").out)
+    assert ("3 to change" in said, "additional VMs" in said) == (True, has_one)
