@@ -75,10 +75,12 @@ def _candidates(context: PlanningContext) -> Sequence[Candidate]:
 def _continued(
     context: PlanningContext, marked: Sequence[tuple[Member, Reason]]
 ) -> Iterator[Candidate]:
-    succeeded = {one.instance.tags.get(REPLACES) for one in context.by_phase.staying}
     every = [one for one, _ in marked]
     pool = context.pools[every[0].name]
     lacking = pool.replicas - len(members.staying(context, pool)) + len(every)
+    # Without a surplus, the tag of a VM is from an earlier replacement that was not completed.
+    successors = context.by_phase.staying if lacking < len(every) else ()
+    succeeded = {one.instance.tags.get(REPLACES) for one in successors}
     cells = _trial(context, pool, every) if lacking > 0 else []
     earlier: list[Member] = []
     refused = {one.instance.tags.get(REPLACES) for one in context.by_phase.failed} - succeeded

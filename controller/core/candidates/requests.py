@@ -28,6 +28,12 @@ _WHY = {
     Action.DEALLOCATE: "a person asked to deallocate it",
     Action.DRAIN: "a person asked to drain it",
 }
+_NOT_IN = {
+    Action.RESTART: (PowerState.STOPPED, PowerState.DEALLOCATED),
+    Action.REDEPLOY: (PowerState.DEALLOCATED,),
+    Action.STOP: (PowerState.DEALLOCATED,),
+}
+"""The power states in which Azure refuses an action."""
 
 
 def find_requests(context: PlanningContext) -> Iterator[Candidate]:
@@ -43,6 +49,10 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
         ):
             words = f"it stays drained until `evenkeel drain {target} --cancel`"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
+        elif mark.acted_at is None and member.instance.power_state in _NOT_IN.get(mark.action, ()):
+            words = f"it is {member.instance.power_state}; start it, or withdraw the request with --cancel"
+            off = Blocked(Prevented.SWITCHED_OFF, words)
+            yield candidate.hindered(off, Effect.FORBIDS, needs_person=True)
         elif not _is_carried_out(context, member, mark):
             yield candidate
         elif mark.is_by_person and member.instance.power_state is not PowerState.RUNNING:

@@ -145,7 +145,10 @@ class FaultyProvider(Middleware):
         world, process = self._world, self._process
         late = world.occurs(Fault.LATE)
         delay = world.rng.uniform(5, 240) if late else world.rng.uniform(0.01, 0.3)
-        await pass_time(world.next_delays.pop(change.verb, delay))
+        delay = world.next_delays.pop(change.verb, delay)
+        if late:
+            world.last_late_arrival = max(world.last_late_arrival, world.now + delay)
+        await pass_time(delay)
         outcome = "ok"
         try:
             self._maybe_fail(change.ref, change.verb)

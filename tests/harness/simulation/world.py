@@ -109,6 +109,7 @@ class World:
         clock = virtual.LoopTime(START)
         self._no_faults = Scenario(list_lag=options.list_lag, page_size=_PAGE if options.arm else 0)
         self.region = SimulatedRegion(RegionWorld(clock, SeededRng(options.seed), self._no_faults))
+        self.last_late_arrival = 0.0
         self._arm = EmulatedArm(self) if options.arm else None
         self.table = LeaseTable(clock)
         self.terms = LeaseTimes(options.lease_seconds)

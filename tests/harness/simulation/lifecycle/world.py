@@ -260,7 +260,7 @@ class LifecycleWorld(World):
 
     def _rest(self, ref: ScaleSetRef) -> str | None:
         """Return None while a fleet has work to do; otherwise its obstacle, which is empty if all work is done."""
-        since = max(self.checker.last_write, self._healed_at)
+        since = max(self.checker.last_write, self._healed_at, self.last_late_arrival)
         plans = self._plans(ref, since)
         if not plans:
             return None
