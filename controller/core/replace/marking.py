@@ -109,7 +109,12 @@ def select(context: PlanningContext) -> Selection:
         one, mark = candidates[member.name], marks.get(member.name)
         work = Work(one, mark) if mark and one.has_begun(mark) else None
         obstacle = places.take(one, work)
-        if obstacle and work and _has_substitutes(context, one) and places.take_substitute(one):
+        if (
+            obstacle
+            and work
+            and _has_substitutes(context, context.pools[member.name])
+            and places.take_substitute(one)
+        ):
             # It keeps its mark, or a scale-in would delete it or its substitute now.
             found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))
         elif obstacle:
@@ -121,15 +126,22 @@ def select(context: PlanningContext) -> Selection:
     return found
 
 
-def _has_substitutes(context: PlanningContext, one: Candidate) -> bool:
-    """Whether a VM of the pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
-    pool = context.pools[one.member.name]
+def _has_substitutes(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
 
     def find() -> bool:
         members = context.members_of(pool, context.by_phase.staying)
         return any(found.instance.tags.get(tags.REPLACES) in context.pools for found in members)
 
     return context.cached((_has_substitutes, pool.name), find)
+
+
+def _is_marked(context: PlanningContext, pool: Pool) -> bool:
+    return any(
+        context.pools.get(name) is pool and needs_substitute(context, mark.reason, mark.action)
+        for name, mark in context.marks.items()
+        if not mark.waits
+    )
 
 
 def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
@@ -191,6 +203,15 @@ class _Places:
         self._left[None] = fleet_budget(fleet).total
         self._starting = Counter(context.pools[one.name].name for one in context.by_phase.creating)
         self._surplus = context.surplus()
+        self._substitutes = Counter(
+            {
+                one.name: self._surplus[one.name]
+                for one in fleet.pools
+                if self._surplus[one.name]
+                and _has_substitutes(context, one)
+                and _is_marked(context, one)
+            }
+        )
         self._characters = tag_room(context) - used_length(context)
         self._pace = read_pace(context.observed)
 
@@ -228,7 +249,15 @@ class _Places:
             return None
         if one.effect is Effect.HALTS:
             return one.obstacle
-        return _FULL if min(self._left[pool], self._left[None]) <= 0 else None
+        is_full = min(self._left[pool], self._left[None]) <= 0
+        return _FULL if is_full or self._lacks_surge(one, pool) else None
+
+    def _lacks_surge(self, one: Candidate, pool: str) -> bool:
+        """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""
+        if self._substitutes[pool] or not needs_substitute(self._context, one.reason, one.action):
+            return False
+        budget = fleet_budget(self._context.fleet)
+        return not budget.missing and self._substitutes.total() >= budget.surge
 
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:
         context = self._context
