@@ -9,7 +9,7 @@ from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import LEAVING
 from controller.core.records import marks
-from controller.core.replace import marking
+from controller.core.replace import places
 from controller.core.rollout import advance
 
 if TYPE_CHECKING:
@@ -54,11 +54,11 @@ def has_room(context: PlanningContext, wanted: Sequence[Mark]) -> bool:
         grows = mark.key in members and mark.reason is not None and not mark.waits
         return max(
             len(mark.text) + 1,
-            marking.full_length(context, members[mark.key], mark.action) if grows else 0,
+            places.full_length(context, members[mark.key], mark.action) if grows else 0,
         )
 
     before = sum(map(length, marks.read_marks(context.observed)))
-    return sum(map(length, wanted)) <= max(before, marking.tag_room(context) - _SPARE)
+    return sum(map(length, wanted)) <= max(before, places.tag_room(context) - _SPARE)
 
 
 def marks_value(context: PlanningContext, wanted: Sequence[Mark]) -> dict[str, str]:

@@ -15,6 +15,7 @@ from controller.core.model.tags import REPLACES
 from controller.core.model.topology import REGION
 from controller.core.records.marks import without_traffic
 from controller.core.replace import marking
+from controller.core.replace.work import needs_substitute
 from controller.core.rollout.failures import grace_period
 from controller.core.rollout.members import may_have_broken_template
 from controller.core.safety import disruption_blockers, limits
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.replace.marking import Work
+    from controller.core.replace.work import Work
     from controller.core.safety.availability import Availability
 
 
@@ -141,7 +142,7 @@ class Floor:
             return {
                 name: max(min(1, wanted), wanted - stuck[name]) for name, wanted in desired.items()
             }
-        if not marking.needs_substitute(self._context, reason, action):
+        if not needs_substitute(self._context, reason, action):
             # A person's request counts every missing VM. Scheduled work would wait for ever for a stopped one.
             lasting = stuck if work.candidate.is_scheduled else Counter()
             return {

@@ -19,8 +19,8 @@ from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.replace.marking import Work
     from controller.core.replace.outcome import Outcomes
+    from controller.core.replace.work import Work
 
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 

@@ -18,6 +18,7 @@ from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES
 from controller.core.replace import actions, drain, marking
 from controller.core.replace.floor import Floor
+from controller.core.replace.work import is_committed, is_overdue
 from controller.core.rollout import advance, members, steps
 from controller.core.safety import limits
 from controller.core.safety.budget import budget_of
@@ -30,8 +31,8 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Approval
-    from controller.core.replace.marking import Work
     from controller.core.replace.outcome import Outcomes
+    from controller.core.replace.work import Work
 
 _NO_SUCCESSOR = Blocked(
     Prevented.AVAILABILITY, "it is kept because no VM can be created in its place yet"
@@ -59,9 +60,7 @@ def advance_work(
         outcomes, present, _unapproved(context, draft, works, present, needed_approval)
     )
     # VMs that are out of service are counted before any other is taken out.
-    for work in sorted(
-        works, key=lambda one: (not marking.is_committed(one.mark), not one.mark.restoring)
-    ):
+    for work in sorted(works, key=lambda one: (not is_committed(one.mark), not one.mark.restoring)):
         advancer.advance(work)
     for reason, victims in advancer.victims.items():
         draft.steps.append(Delete(reason, tuple(victims), inferred=reason is Reason.UNHEALTHY))
@@ -110,7 +109,7 @@ class _Advancer:
         one, mark = work.candidate, work.mark
         if mark.action is Action.START:
             return one.obstacle if one.effect is Effect.HALTS else None
-        if marking.is_committed(mark):
+        if is_committed(mark):
             return self._floor.shortage(work)
         if one.effect is Effect.HALTS:
             return one.obstacle
@@ -151,7 +150,7 @@ class _Advancer:
 
     def _take(self, work: Work) -> None:
         if work.mark.action is not Action.START:
-            self._floor.take(work, begins=not marking.is_overdue(self._context, work.mark))
+            self._floor.take(work, begins=not is_overdue(self._context, work.mark))
         if work.mark.action is Action.REPLACE:
             self._left[self._context.pools[work.member.name].name] -= 1
             self._leaving.add(work.member.name)

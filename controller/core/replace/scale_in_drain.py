@@ -16,7 +16,8 @@ from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete
 from controller.core.records.marks import Mark, key_of
-from controller.core.replace import drain, marking
+from controller.core.replace import drain, marking, places
+from controller.core.replace.work import is_committed
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -82,14 +83,14 @@ class _Drainer:
     def __init__(self, outcomes: Outcomes, short: Collection[str | None]) -> None:
         context = outcomes.context
         new = (
-            marking.full_length(context, one.member, one.action)
+            places.full_length(context, one.member, one.action)
             for one in marking.select(context).new
         )
         self._outcomes = outcomes
         self._short = short
-        self._characters = marking.tag_room(context) - marking.used_length(context) - sum(new)
+        self._characters = places.tag_room(context) - places.used_length(context) - sum(new)
         self._voters = sum(
-            mark is not None and marking.is_committed(mark) for mark in outcomes.marks.values()
+            mark is not None and is_committed(mark) for mark in outcomes.marks.values()
         )
 
     def is_drained(self, one: Candidate) -> bool:
@@ -129,7 +130,7 @@ class _Drainer:
         length = (
             0
             if before and before.has_no_traffic
-            else marking.full_length(context, one.member, one.action)
+            else places.full_length(context, one.member, one.action)
         )
         if length > max(0, self._characters):
             return _NO_ROOM

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from controller.core.candidates import operations, outdated, table
 from controller.core.model.tags import DISRUPTIONS
-from controller.core.replace import drain, mark_updates, marking, replacement
+from controller.core.replace import drain, mark_updates, marking, places, replacement
 from controller.core.replace.floor import Floor
 from controller.core.rollout import failures, steps
 from controller.core.safety import disruption_blockers
@@ -98,7 +98,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "budget-ignored": Bug(
         "any number of VMs is marked at a time",
-        ((marking._Places, "_in_budget", _nothing), NO_GUARD),
+        ((places.Places, "_in_budget", _nothing), NO_GUARD),
         _worlds(Event.GOOD_DATA, replicas=3),
     ),
     "zones-disrupted-together": Bug(
