@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
+
 _OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
 _OTHER_TAGS = 16
 """How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""

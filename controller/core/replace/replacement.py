@@ -133,7 +133,7 @@ class _Advancer:
         progress = advance.advance(context).get(pool.name)
         if progress is None or steps.present_step(context.fleet, progress) is None:
             return None
-        if context.serving[member.name] is not Answer.YES or self._left[pool.name] <= pool.replicas:
+        if context.health[member.name] is not Answer.YES or self._left[pool.name] <= pool.replicas:
             return None
         skipped = steps.skipped(context, pool, progress)
         others = (

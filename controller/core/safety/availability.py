@@ -44,7 +44,7 @@ class Availability:
         present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool.
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
-        unseen: VMs without a power state. They may be off, so they do not count, but may serve, so they are not deleted.
+        unseen: VMs without a power state, or being patched. They may be off, so they do not count, but may serve, so they are not deleted.
         starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
     """
 
@@ -124,7 +124,8 @@ def count_serving(
     unseen = frozenset(
         one.name
         for one in members
-        if serving[one.name] is Answer.UNKNOWN and depends_on_unknown_power(one.instance)
+        if serving[one.name] is Answer.UNKNOWN
+        and (depends_on_unknown_power(one.instance) or context.health[one.name] is Answer.YES)
     )
     empty = Availability(serving, pools, desired, {}, unanswered, unseen=unseen)
     every = Counter(key for name in serving for key in empty.counts(name))
