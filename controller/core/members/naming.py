@@ -61,7 +61,9 @@ def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
 
 def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
     """Return the VMs that are being replaced and for which no other was created yet."""
-    replaced = {member.instance.tags.get(REPLACES) for member in context.by_phase.staying}
+    # If a substitute is replaced too, the new VM must name the VM that waits for it.
+    remaining = (one for one in context.by_phase.staying if one.name not in context.replacing)
+    replaced = {member.instance.tags.get(REPLACES) for member in remaining}
     return [
         member
         for member in context.members_of(pool, context.by_phase.staying)

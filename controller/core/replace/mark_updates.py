@@ -95,7 +95,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
     if mark and mark.reason is one.reason and one.reason in _REPAIRS and mark.acted_at:
         outcomes.add(one, mark, Stage.PENDING, obstacle)
-    elif mark and mark.reason is one.reason and one.reason is Reason.ASKED:
+    elif mark and mark.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(mark, waits=True)
         if mark.waits and mark.drained_at and one.effect < Effect.FORBIDS:
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
@@ -105,6 +105,13 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         _end(outcomes, one, mark)
     else:
         outcomes.add(one, None, Stage.PENDING, obstacle)
+
+
+def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:
+    """Whether only the mark says what to do: a person has asked for it, or a repair would begin with its first action again."""
+    return one.reason is Reason.ASKED or (
+        one.reason in _REPAIRS and obstacle.reason is Prevented.REFUSED
+    )
 
 
 def _rest(outcomes: Outcomes, work: Work) -> None:

@@ -107,6 +107,7 @@ class Places:
         is_free = one.action in _OUTSIDE_BUDGET and one.reason is Reason.ASKED
         if work and is_overdue(self._context, work.mark):
             self._surplus[pool] -= 1
+            self._substitutes[pool] = max(0, self._substitutes[pool] - 1)
             return None
         obstacle = (
             None

@@ -43,8 +43,8 @@ def marks_before_request(
 
     def started(mark: Mark) -> Mark:
         if action is Action.DRAIN:
-            # The availability is checked again before a provisional drain begins, which would undo ``--force``.
-            is_forced = bool(refusal(context, member, action))
+            # The floor is checked before a provisional drain begins. It knows nothing of ``--force``, and counts all pools together.
+            is_forced = len(context.fleet.pools) > 1 or bool(refusal(context, member, action))
             begun = mark.draining(context.now)
             return replace(
                 begun, waits=False, is_provisional=begun.is_provisional and not is_forced

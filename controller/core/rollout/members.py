@@ -106,7 +106,9 @@ def _is_only_reported(
         # Only its size differs. The rollout of an edit changes that, but not what happens afterwards.
         if progress.state is State.ROLLING:
             is_revert = progress.good == progress.target and not progress.oldest
-            return is_revert and not was_created(member, progress)
+            return (
+                is_revert and not was_created(member, progress) and not _had_size(context, member)
+            )
         before = pool if is_rollback else good_version(context, progress)
         return (
             before is None
@@ -118,6 +120,11 @@ def _is_only_reported(
         member.fingerprint or ""
     )
     return is_return and is_older and member.template is None
+
+
+def _had_size(context: PlanningContext, member: Member) -> bool:
+    """Whether an earlier version of the spec had the template and the size of a VM."""
+    return any(is_updated(one, member) for one in context.observed.versions)
 
 
 def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:

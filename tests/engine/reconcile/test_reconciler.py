@@ -218,4 +218,4 @@ def test_memory_is_passed_on() -> None:
     assert first.memory.members == ("web-000001", "web-000002", "web-000003")
     assert not QUIET.memory.overshoot_frozen
     remembered = Memory(members=("web-000001", "web-000002"), all_known_below=3)
-    assert replace(QUIET.memory, orphans_searched_at=None) == remembered
+    assert replace(QUIET.memory, orphans_searched_at=None, is_first_pass=None) == remembered

@@ -1,0 +1,93 @@
+"""Rollouts, drains and repairs while something else happens to the same VMs."""
+
+from __future__ import annotations
+
+from controller.core.model.hooks import HookResult
+from controller.spec.values import Action
+from providers.base import InstallPatches, PowerOperation
+from providers.simulated.model.scenario import BadTemplate, Call, CallFailure, CallFault
+from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, vm
+
+ONE_ZONE = {"zones": ["1"]}
+CLOSED = {"deny": [{"from": "2020-01-01", "until": "2030-01-01"}]}
+
+
+def test_patched_vms_wait_for_their_successors() -> None:
+    """Old VMs on which somebody installs patches are not deleted for new ones that have only started."""
+    web = RunningFleet(placement=ONE_ZONE, update=quick(maxSurge=3, steps=[]))
+    web.scenario(bad_templates=(BadTemplate(image=NEW),))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    for serial in (1, 2, 3):
+        web.by_hand(vm(serial), InstallPatches(web.fleet.pools[0].template.os))
+    web.run(3)
+    assert web.names("delete") == []
+
+
+def test_last_old_vm_is_kept_while_patched() -> None:
+    """The last VM with the proven template stays until the bake time is over, also if somebody installs patches on it."""
+    web = RunningFleet(replicas=1, update=quick(30))
+    web.edit(NEW)
+    web.until(lambda: vm(2) in web.serving)
+    web.by_hand(vm(1), InstallPatches(web.fleet.pools[0].template.os))
+    web.run(3)
+    assert web.names("delete") == []
+
+
+def test_closed_window_keeps_second_canary() -> None:
+    """If the window closes after a failed canary was replaced, no scale-in deletes a VM that a person has deallocated."""
+    web = RunningFleet(replicas=4, placement=ONE_ZONE, update=quick(maxSurge=2))
+    web.missing = 1
+    web.by_hand(vm(4), PowerOperation.DEALLOCATE)
+    web.run(3)
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(vm(5))
+    web.until(lambda: len(web.sent("create")) > 1)
+    web.edit(update=quick(maxSurge=2, windows=CLOSED))
+    web.run(5)
+    assert web.names("delete") == [vm(5)]
+
+
+def test_forbidden_redeployment_repeats_no_restart() -> None:
+    """If the identity may restart a VM but not redeploy it, repair reports that and does not begin again."""
+    web = RunningFleet(placement=ONE_ZONE, repair={"graceMinutes": 5})
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.sent("restart"))
+    forbidden = CallFault(Call.OPERATE, CallFailure.FORBIDDEN, times=99, instance=vm(1))
+    for _ in range(45):
+        mark = web.marks.get(vm(1))
+        web.scenario(failures=(forbidden,) if mark and mark.action is Action.REDEPLOY else ())
+        web.run(1)
+    assert (web.kinds(vm(1)), bool(web.stalled)) == (["restart"], True)
+
+
+def test_stuck_drain_frees_the_surge_for_other_pools() -> None:
+    """A drain that is overdue for a day no longer keeps the VMs of another pool from being replaced."""
+    web = RunningFleet(
+        hooks={"h": lambda call: HookResult.PENDING if call.member == vm(1) else HookResult.DONE},
+        placement=ONE_ZONE,
+        update=quick(maxSurge=1),
+        drain={"hooks": ["h"], "onFailure": "Wait", "timeoutMinutes": 1},
+        **pools(a=2, b=2),
+    )
+    web.ceiling = lambda: 6  # The stuck VM is outside the budget.
+    web.ask(vm(1))
+    web.until(lambda: web.stalled)
+    web.skip(25 * 60)
+    web.ask(vm(3))
+    web.run(20)
+    assert web.names("delete") == [vm(3)]
+
+
+def test_revert_after_undo_of_sizes() -> None:
+    """If an edit of the sizes is undone by command and then reverted in the spec, the VMs with its size are replaced."""
+    web = RunningFleet(update=quick(30))
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.until(lambda: web.sent("delete"))
+    web.run(2)
+    web.command("undo")
+    web.one_pass()
+    web.edit(sizes=SIZES)
+    web.run(20)
+    assert {one.size for one in web.vms.values()} == set(SIZES)
