@@ -35,8 +35,8 @@ class GroundTruth:
     """The true state of the region and the history of the run. ``evidence`` are the audit trails by host.
 
     ``deleted_by`` is the process that deleted each VM, ``deleted_after_crash`` are VMs whose deletion arrived after
-    its process was killed, ``reported_deletions`` the daemon that got Azure's answer and reported it.
-    ``creations_sent`` are the desired replicas at the time of each recent creation,
+    its process was killed, ``reported_deletions`` the daemon that got Azure's answer and reported it, and
+    ``deleted_were_created`` when each of these VMs was created. ``creations_sent`` are the desired replicas at the time of each recent creation,
     ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
@@ -57,6 +57,7 @@ class GroundTruth:
         self.deleted_by: dict[str, str] = {}
         self.deleted_after_crash: set[str] = set()
         self.reported_deletions: dict[str, Process] = {}
+        self.deleted_were_created: dict[str, float] = {}
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, dict[str, int]]]] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
@@ -168,6 +169,9 @@ class GroundTruth:
         self.fleet_views = {key: view for key, view in self.fleet_views.items() if key[0] in alive}
         self.reported_deletions = {
             name: who for name, who in self.reported_deletions.items() if who in alive
+        }
+        self.deleted_were_created = {
+            name: self.deleted_were_created[name] for name in self.reported_deletions
         }
         self.last_reported = {
             key: reported for key, reported in self.last_reported.items() if key[0] in alive

@@ -97,7 +97,10 @@ class InvariantChecker(GroundTruth):
         self.set_last_reported(process, ref, reported)
         view.pass_ended_at = self.world.now
         deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)
-        self.reported_deletions |= {str(one.instance).lower(): process for one in deleted}
+        for name in (str(one.instance).lower() for one in deleted):
+            self.reported_deletions[name] = process
+            found = self.record(ref, name)
+            self.deleted_were_created[name] = found.created_at if found else 0.0
 
     def set_last_reported(
         self, process: Process, ref: ScaleSetRef, reported: ConditionHistory | None

@@ -17,6 +17,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.model.tags import REPLACES
+from controller.core.records.marks import read_marks
 from controller.core.scale.victim_reasons import UNANSWERED
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
@@ -267,7 +268,9 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     # VMs that the plan adopts take part in the spread, but are not members yet.
     if any(isinstance(step, Tag) for step in plan.steps):
         return
-    # VMs with an unanswered deletion are deleted first, whatever the spread.
+    # VMs that are drained, or have an unanswered deletion, are deleted first, whatever the spread.
+    if any(mark.has_no_traffic for mark in read_marks(observed)):
+        return
     if any(one.why == UNANSWERED for step in plan.deletes for one in step.victims):
         return
     zones = list(plan.spread.before)

@@ -108,6 +108,9 @@ def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
         service = truth.world.controllers.services.get(process) if process else None
         if service is None or parse_orphan_mark(one.tags) or not truth.is_leak(one):
             continue
+        # A VM that is evicted before it was ever listed is created again under its name.
+        if one.since < truth.deleted_were_created[vm]:
+            continue
         fleets = service.store.view().fleets
         if any(state.has_lease and vm.startswith(f"{state.label}-") for state in fleets):
             yield f"{one.id} is not marked, although the process that deleted its VM still runs"

@@ -12,6 +12,7 @@ from controller.spec.values import Action
 from providers.base import Priority
 from providers.simulated.model.lifecycle import Phase
 from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
+from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -99,6 +100,10 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
         least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
+        # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
+        marks = one.moments[0].marks
+        worked_on = sum(_is_working(marks.get(name)) for name in one.taken)
+        least -= min(worked_on, len(excused) + max(1, limits.missing))
         # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
         return least - len(excused) * (tags.REPLACES in one.vm.tags)
     actions = {mark.action for mark in one.marks} if one.action is Action.DRAIN else {one.action}
@@ -255,7 +260,11 @@ def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
         yield f"{one}: it still gets new connections"
     elif not drain.hooks and not is_over:
         yield f"{one}: its connections had {waited:.0f} s to end"
-    elif drain.hooks and not truth.world.hooks.drained.get(name) and (drain.waits or not is_over):
+    elif (
+        drain.hooks
+        and not truth.world.hooks.drained.get(name, {}).get(PROCESS.get())
+        and (drain.waits or not is_over)
+    ):
         yield f"{one}: its hook is not done after {waited:.0f} s"
 
 

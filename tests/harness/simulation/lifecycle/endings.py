@@ -76,7 +76,12 @@ def unfinished(world: LifecycleWorld, fleet: Fleet, now: Moment) -> Iterator[tup
 
 def _kept_after_eviction(world: LifecycleWorld, fleet: Fleet, now: Moment) -> set[str]:
     """Return the evicted VMs that a daemon reports as kept for a time, because all were deallocated at once."""
-    named = {one.instance for plan in _plans(world, fleet) for one in plan.blocked if one.until}
+    named = {
+        one.instance
+        for plan in _plans(world, fleet)
+        for one in plan.blocked
+        if one.until and one.reason is Prevented.HELD
+    }
     return {
         name
         for name, one in now.vms.items()

@@ -21,13 +21,13 @@ _SLOW_SECONDS = 100.0
 
 
 class SimulatedHooks:
-    """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and whether it has answered done."""
+    """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and each process's last answer: whether it was done."""
 
     def __init__(self, world: World, kind: Hooks) -> None:
         self._world = world
         self._kind = kind
         self._first_calls: dict[str, float] = {}
-        self.drained: dict[str, bool] = {}
+        self.drained: dict[str, dict[object, bool]] = {}
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
@@ -51,7 +51,7 @@ class SimulatedHooks:
         elif kind is Hooks.FAILING or (kind is Hooks.FLAKY and world.rng.random() < 0.5):
             result = HookResult.FAILED
         if call.phase is HookPhase.DRAIN:
-            self.drained[call.member] = result is HookResult.DONE
+            self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
             self.drained.pop(call.member, None)
         world.record.hit(f"hook {call.phase} {result}")
