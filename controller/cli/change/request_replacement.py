@@ -19,6 +19,7 @@ from controller.core.model.tags import LEAVING
 from controller.core.plan import plan
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.records import marks, values
+from controller.core.replace import power
 from controller.core.safety import disruption_blockers
 from controller.formats.views.phrases import counted
 from controller.spec.values import Action
@@ -121,11 +122,9 @@ def _new_tags(
             for name, mark in context.marks.items()
             if mark.action is Action.REPLACE and mark.reason in REPLACEMENTS
         }
-        return {
-            LEAVING: marks.format_marks(
-                marks.withdraw(present, (one for one in members if one.name in replaced))
-            )
-        }
+        kept = [one for one in members if one.name in replaced]
+        left = power.with_stops(marks.withdraw(present, kept), kept, context.now)
+        return {LEAVING: marks.format_marks(left)}
     if not request.delete_data_disks:
         for member in members:
             _check_data_disks(member)
@@ -138,12 +137,9 @@ def _notes(
     if request.cancel:
         if context.fleet.update.rolling:
             yield "A rollout still replaces those that are outdated."
-        for member in members if context.fleet.repair else ():
-            mark = context.marks.get(member.name)
-            if member.instance.power_state is PowerState.STOPPED and not (
-                mark and mark.is_by_person
-            ):
-                yield f"{member.name} is stopped. To keep repair from starting it: `evenkeel stop {context.fleet.title}/{member.name}`"
+        for member in members:
+            if member.instance.power_state is PowerState.STOPPED and member.name in context.marks:
+                yield f"{member.name} stays off until `evenkeel start {context.fleet.title}/{member.name}`."
         return
     yield instance_checks.next_pass(context)
     for member in members:

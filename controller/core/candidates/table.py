@@ -167,7 +167,7 @@ def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
         applies = failure.is_forbidden if needs_permission else failure.is_refusal
         applies = applies and (is_for_all or failure.subject == one.member.name)
         if applies and failure.action is one.action and failure.until > context.now:
-            words = f"Azure refused {one.action} of {failure.subject}: {failure.detail}"
+            words = f"Azure refused {one.action} of {failure.subject}: {failure.detail.rstrip('.')}"
             return Blocked(Prevented.REFUSED, words, until=failure.until)
     return None
 

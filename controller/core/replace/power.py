@@ -10,9 +10,12 @@ from controller.core.records import marks, values
 from controller.core.safety.budget import budget_of
 from controller.core.safety.quorum import voting_group
 from controller.spec.values import Action
-from providers.base import Priority, ProvisioningState
+from providers.base import PowerState, Priority, ProvisioningState
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from datetime import datetime
+
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.records.marks import Mark
@@ -52,6 +55,16 @@ def marks_before_request(
         return replace(mark, waits=False, acted_at=moment)
 
     return tuple(started(mark) if mark.key == key else mark for mark in found)
+
+
+def with_stops(found: Sequence[Mark], members: Iterable[Member], now: datetime) -> tuple[Mark, ...]:
+    """Record those of some VMs that are stopped as stopped by a person: a withdrawn request may have overwritten that."""
+    stopped = [one for one in members if one.instance.power_state is PowerState.STOPPED]
+    keys = {marks.key_of(one) for one in stopped}
+    return tuple(
+        replace(mark, waits=False, acted_at=values.next_minute(now)) if mark.key in keys else mark
+        for mark in marks.request(found, stopped, Action.STOP)
+    )
 
 
 def _too_few(context: PlanningContext, member: Member) -> str:

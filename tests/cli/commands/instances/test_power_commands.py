@@ -227,7 +227,7 @@ def test_quorum_keeps_its_majority(shell: Shell) -> None:
 
 
 def test_stop_outlasts_a_drain(shell: Shell) -> None:
-    """Repair does not start a stopped VM after its drain is cancelled; a cancelled replacement says how to keep it off."""
+    """Repair does not start a stopped VM after its drain or its replacement is cancelled."""
     fleet = RunningFleet.create(shell, "repair: {graceMinutes: 1}")
     shell.run("stop", "web/web-000001")
     fleet.reconcile()
@@ -236,9 +236,9 @@ def test_stop_outlasts_a_drain(shell: Shell) -> None:
         fleet.reconcile()
         assert fleet.work() == [("web-000001", "Stop", "Resting")]
     shell.run("replace", "web/web-000001")
-    assert (
-        "`evenkeel stop web/web-000001`" in shell.run("replace", "web/web-000001", "--cancel").out
-    )
+    assert "stays off until" in shell.run("replace", "web/web-000001", "--cancel").out
+    fleet.reconcile()
+    assert fleet.work() == [("web-000001", "Stop", "Resting")]
     assert shell.run("stop", "web/web-000001").code == 0
     assert shell.run("start", "web/web-000001", "--dry-run").code == 0
 
