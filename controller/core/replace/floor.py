@@ -26,7 +26,7 @@ from controller.core.scale import early_deletion, scaling
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.core.candidates.candidate import Candidate
     from controller.core.context.plan_draft import PlanDraft
@@ -69,7 +69,7 @@ class Floor:
                 for one in works
                 if one.mark.acted_at and one.mark.action is not Action.UPDATE and _was_serving(one)
             ),
-            None,
+            next(_drained_for_requests(context), None),
         )
         self._lacking = {context.topology.domain_of(one) for one in context.by_phase.creating}
         self._lacking.update(
@@ -157,6 +157,14 @@ class Floor:
             )
             for name, wanted in desired.items()
         }
+
+
+def _drained_for_requests(context: PlanningContext) -> Iterator[Member]:
+    """Yield the VMs whose drain a person's request takes over in this pass."""
+    for one in marking.select(context).new:
+        mark = context.marks.get(one.member.name)
+        if mark and mark.waits and mark.drained_at and not mark.stays_drained:
+            yield one.member
 
 
 def _was_serving(work: Work) -> bool:
