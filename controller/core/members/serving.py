@@ -38,22 +38,25 @@ def member_serves(pool: Pool, member: Member, now: datetime) -> Answer:
 def with_serving(context: PlanningContext) -> PlanningContext:
     """Return the context with answers that take extensions, drains and restarts into account."""
     health, out = _health(context), marks.out_of_service(context.observed)
-    patching = dict.fromkeys(_being_patched(context, health), Answer.UNKNOWN)
-    if health is context.health and not (out or patching):
+    changing = dict.fromkeys(_being_changed(context, health), Answer.UNKNOWN)
+    if health is context.health and not (out or changing):
         return context
     serving = {
         **health,
-        **patching,
+        **changing,
         **dict.fromkeys(out - _counted_by_scale_in(context), Answer.NO),
     }
     return replace(context, health=health, serving=serving)
 
 
-def _being_patched(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
-    """Yield the VMs that may restart at any moment, for example because Azure Update Manager is patching them."""
+def _being_changed(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
+    """Yield the VMs that are being patched and may restart, and those whose health Azure does not show during an update."""
     for one in context.by_phase.staying if context.fleet.update.is_given else ():
-        if one.instance.is_patching and health[one.name] is Answer.YES:
-            yield one.name
+        found = one.instance
+        if marks.is_busy(found) and health[one.name] is Answer.YES:
+            is_hidden = found.health is Health.UNKNOWN and bool(found.extensions)
+            if found.is_patching or is_hidden:
+                yield one.name
 
 
 def _counted_by_scale_in(context: PlanningContext) -> set[str]:

@@ -63,14 +63,12 @@ class Floor:
         self._stuck, unknown = _stuck(context, present)
         self._availability = _with_unknown(count_serving(counted, present), unknown)
         self._voters = voting_group(counted, present) if context.fleet.quorum else None
-        self._taken: Member | None = next(
-            (
-                one.member
-                for one in works
-                if one.mark.acted_at and one.mark.action is not Action.UPDATE and _was_serving(one)
-            ),
-            next(_drained_for_requests(context), None),
-        )
+        self._taken = [
+            one.member
+            for one in works
+            if one.mark.acted_at and one.mark.action is not Action.UPDATE and _was_serving(one)
+        ]
+        self._taken += _drained_for_requests(context)
         self._lacking = {context.topology.domain_of(one) for one in context.by_phase.creating}
         self._lacking.update(
             choice.cell.domain for _, placed in draft.placed for choice in placed.choices
@@ -95,7 +93,7 @@ class Floor:
     def other_work(self, work: Work) -> Blocked | None:
         """Return that another voter, or a VM in another zone, comes first; None if none does."""
         member, topology = work.member, self._context.topology
-        changing = self._voters and (self._voters.changing or (self._taken and self._taken.name))
+        changing = self._voters and (self._voters.changing or (self._taken and self._taken[0].name))
         if changing:
             return Blocked(
                 Prevented.QUORUM,
@@ -103,7 +101,7 @@ class Floor:
             )
         if self._serving[member.name] is Answer.NO or topology.kind == REGION:
             return None
-        busy = {topology.domain_of(self._taken)} if self._taken else set()
+        busy = set(map(topology.domain_of, self._taken))
         if self._lacking and self._is_missed(member):
             busy |= self._lacking
         own = topology.domain_of(member)
@@ -121,8 +119,12 @@ class Floor:
         self._availability = self._availability.without(member)
         if self._voters:
             self._voters = self._voters.without(member)
-        if begins and (self._voters or self._serving[member.name] is not Answer.NO):
-            self._taken = self._taken or member
+        # A drain may make the probe fail.
+        has_served = self._serving[member.name] is not Answer.NO or (
+            work.mark.drained_at is not None and _was_serving(work)
+        )
+        if begins and (self._voters or has_served):
+            self._taken.append(member)
 
     def _is_missed(self, member: Member) -> bool:
         """Whether fewer VMs than desired serve without a VM."""

@@ -104,7 +104,9 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     elif mark and mark.has_no_traffic:
         _end(outcomes, one, mark)
     else:
-        outcomes.add(one, None, Stage.PENDING, obstacle)
+        # Another process may have the template, and would write the mark again.
+        is_kept = obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(mark)
+        outcomes.add(one, mark if is_kept else None, Stage.PENDING, obstacle)
 
 
 def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:

@@ -112,6 +112,10 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
+    # A person's restart in the same pass has a lower floor, whichever of the two requests is sent first.
+    others = filter(None, map(one.moments[0].marks.get, one.taken))
+    if any(mark.reason is Reason.ASKED and mark.action is not Action.REPLACE for mark in others):
+        least = min(least, limits.wanted - 1)
     return max(least, min(1, limits.wanted - limits.missing))
 
 

@@ -188,7 +188,9 @@ def says_why(world: LifecycleWorld, fleet: Fleet) -> bool:
             unended = [
                 one
                 for one in plan.rollouts
-                if one.state in {"Rolling", "Paused"} and (one.outdated or one.proving)
+                if one.state in {"Rolling", "Paused"}
+                and (one.outdated or one.proving)
+                and not one.idle
             ]
             waiting = {one.pool for one in plan.disruptions if one.waits}
             is_named = all(one.waits or one.pool in waiting or not one.desired for one in unended)

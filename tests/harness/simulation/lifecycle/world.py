@@ -334,9 +334,9 @@ class LifecycleWorld(World):
         return self.record.writes_without_renewals - self.record.sometimes["sent sweep"]
 
     def _may_rebalance(self, ref: ScaleSetRef) -> bool:
-        """Whether rebalancing may begin later, when a size that Azure has refused is tried again."""
-        has_refusal = tags.UNAVAILABLE_SIZES in self.checker.tags_of(ref)
-        return has_refusal and self.spec_of(ref).rebalance is not None
+        """Whether rebalancing may begin later, when a refused size is tried again or a repeated creation is confirmed."""
+        waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(self.checker.tags_of(ref))
+        return waits and self.spec_of(ref).rebalance is not None
 
     def _has_bad_vms(self, ref: ScaleSetRef) -> bool:
         """Whether VMs with a bad template are left, which may fail or be repaired at any time."""
