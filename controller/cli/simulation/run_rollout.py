@@ -16,7 +16,7 @@ from controller.cli.simulation.run_simulation import SECONDS_PER_HOUR, settings_
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.cli.terminal.screen import Paint
 from controller.core.desired.accepted_specs import key_of
-from controller.core.members.extensions import extensions_in
+from controller.core.members.extensions import has_health_extension
 from controller.core.model.steps import Create, Operate
 from controller.core.records import versions
 from controller.engine.reconcile.converge import converge
@@ -252,16 +252,12 @@ def _faults(before: Fleet, after: Fleet, plan: Plan) -> Iterator[BadTemplate]:
             # Without a health extension, Azure shows only a failed creation.
             outcome = (
                 TemplateOutcome.NEVER_HEALTHY
-                if _has_health(pools[step.pool])
+                if has_health_extension(pools[step.pool].template)
                 else TemplateOutcome.PROVISIONING_FAILS
             )
             yield BadTemplate(contains=step.instance, outcome=outcome)
         elif isinstance(step, Operate) and step.instance in in_place:
             yield from (BadTemplate(contains=text) for text in _new_texts(before, step))
-
-
-def _has_health(pool: Pool) -> bool:
-    return "ApplicationHealth" in json.dumps(list(extensions_in(pool.template)))
 
 
 def _new_texts(before: Fleet, step: Operate) -> list[str]:
@@ -294,5 +290,5 @@ def _lines(record: RolloutRecord, request: SimulateRequest, edit: Edit) -> Itera
     )
     yield from record.timeline_lines(screen)
     yield from record.summary_lines(screen)
-    if edit.fails and not all(map(_has_health, record.fleet.pools)):
+    if edit.fails and not all(has_health_extension(one.template) for one in record.fleet.pools):
         yield screen.wrap(_WITHOUT_HEALTH, "    ", first="  ")

@@ -69,7 +69,7 @@ def is_offered(context: PlanningContext, member: Member) -> bool:
 def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Candidate | None:
     """Return the candidate while its action is in progress, or its VM has not served since; otherwise None."""
     member = candidate.member
-    if not _is_unfinished(context, member, mark):
+    if not is_unfinished(context, member, mark):
         return None
     if not _is_overdue(context, member, mark):
         return candidate
@@ -79,7 +79,8 @@ def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Ca
     )
 
 
-def _is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
+def is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
+    """Whether the action of a mark is in progress, or its VM has not served since."""
     if mark.is_in_progress(member.instance, context.now):
         return True
     # A failed or missing extension has nothing to do with the action.
@@ -117,5 +118,5 @@ def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
         )
         for reason in (Reason.OPERATION, Reason.MAINTENANCE)
         for one, mark in begun(context, reason)
-        if _is_overdue(context, one, mark) and _is_unfinished(context, one, mark)
+        if _is_overdue(context, one, mark) and is_unfinished(context, one, mark)
     }

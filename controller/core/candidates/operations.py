@@ -111,6 +111,9 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
     if maintenance.is_irreplaceable(context, member):
         return _ONLY_VM
     is_busy = mark is not None and mark.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
+    if mark and mark.reason is Reason.MAINTENANCE and mark.acted_at and not mark.has_no_traffic:
+        # The mark stays for a day after the maintenance if Azure still offers it.
+        is_busy = maintenance.is_unfinished(context, member, mark)
     return (
         Blocked(Prevented.IN_PROGRESS, "other work on it comes first")
         if is_busy or phase is Phase.CREATING

@@ -81,6 +81,12 @@ def extensions_in(template: Template) -> tuple[tuple[str, Document], ...]:
     )
 
 
+def has_health_extension(template: Template) -> bool:
+    """Whether the VMs of a template report the health of their application."""
+    types = (str(properties.get("type", "")) for _, properties in extensions_in(template))
+    return any(one.lower().startswith("applicationhealth") for one in types)
+
+
 def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     """Return the progress of a VM with the extensions of its pool.
 

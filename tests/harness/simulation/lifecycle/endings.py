@@ -32,6 +32,9 @@ def left_by_people(world: LifecycleWorld, now: Moment) -> set[str]:
     """Return the VMs that people have stopped or drained."""
     asked = {name for name, action in world.checker.asked if action is Action.DRAIN}
     drained = {name for name in asked & now.marks.keys() if now.marks[name].is_by_person}
+    if world.checker.wiped and "drain" not in world.lifecycle.blocks:
+        # Without ``drain`` in the spec, the backend pools are read only for a mark.
+        drained |= asked & now.drained
     stopped = world.checker.stopped.keys() & now.vms.keys()
     return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Prevented
 from controller.core.records import versions
 from controller.core.records.progress import State, word
 from controller.core.schedule import next_pass
@@ -274,7 +275,7 @@ class LifecycleWorld(World):
             for one in plan.disruptions
             if one.stage is not Stage.RESTING and one.instance not in left
         ]
-        if any(plan.steps or plan.creating or plan.leaving is not None for plan in plans):
+        if any(map(_goes_on, plans)):
             return None
         if not work and not any(endings.unfinished(self, fleet, now)):
             return ""
@@ -342,6 +343,11 @@ class LifecycleWorld(World):
         """Whether VMs with a bad template are left, which may fail or be repaired at any time."""
         vms = self.checker.active_members(ref)
         return any(endings.is_bad(self, one) for one in vms)
+
+
+def _goes_on(plan: Plan) -> bool:
+    is_unconfirmed = any(one.reason is Prevented.OPEN_SERIAL for one in plan.blocked)
+    return bool(plan.steps or plan.creating or plan.leaving is not None or is_unconfirmed)
 
 
 def _begun(reports: tuple[PassReport, ...]) -> list[object]:
