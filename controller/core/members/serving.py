@@ -9,11 +9,9 @@ from controller.core.members.extensions import (
     ExtensionState,
     extension_progress,
     extensions_in,
-    has_health_extension,
 )
 from controller.core.model.phase import Answer, serves
 from controller.core.model.reasons import Reason
-from controller.core.model.tags import REPLACES
 from controller.core.records import marks
 from controller.core.records.versions import known_templates
 from providers.base import Health
@@ -89,12 +87,8 @@ def _health(context: PlanningContext) -> Mapping[str, Answer]:
     return found | dict.fromkeys(unproven, Answer.UNKNOWN)
 
 
-def _is_successor_with_probe(pool: Pool, member: Member) -> bool:
-    return REPLACES in member.instance.tags and has_health_extension(pool.template)
-
-
 def _without_probe(context: PlanningContext) -> Iterator[str]:
-    """Yield the VMs that probably never got their health extension: their template is unknown, and an older VM or the spec has one."""
+    """Yield the VMs that probably never got their health extension: their template is unknown, and an older VM has one."""
     if not context.fleet.update.is_given:
         return
     probed: set[str] = set()
@@ -105,7 +99,7 @@ def _without_probe(context: PlanningContext) -> Iterator[str]:
         if member.instance.health is not Health.UNKNOWN:
             probed.add(pool.name)
         elif (
-            (pool.name in probed or _is_successor_with_probe(pool, member))
+            pool.name in probed
             and not member.set_up
             and member.instance.extensions is not None
             and extension_progress(pool, member).state is ExtensionState.UNKNOWN

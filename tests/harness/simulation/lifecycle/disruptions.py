@@ -87,6 +87,9 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
         return
     for pool in (one.pool, None):
         serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
+        serving |= (
+            one.others(pool, _oldest_without_probe) if truth.world.may_lack_templates else set()
+        )
         if len(serving) < least:
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and 2 * len(serving) <= one.fleet.replicas:
@@ -117,6 +120,13 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     if any(mark.reason is Reason.ASKED and mark.action is not Action.REPLACE for mark in others):
         least = min(least, limits.wanted - 1)
     return max(least, min(1, limits.wanted - limits.missing))
+
+
+def _oldest_without_probe(moment: Moment) -> frozenset[str]:
+    """Return the oldest VM if it runs without extensions. Without its template, it looks like one from before ``health`` was added."""
+    vm = moment.vms[min(moment.vms)] if moment.vms else None
+    is_plain = vm is not None and vm.life.phase is Phase.RUNNING and not vm.extensions
+    return frozenset({vm.name} - moment.drained if vm and is_plain else ())
 
 
 def _not_waited_for(moment: Moment) -> frozenset[str]:
@@ -230,7 +240,11 @@ def _begins(one: Disruption) -> bool:
 def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
     others = sorted({vm.name for vm in _in_progress(truth, one)} | _being_updated(one))
-    if not (others and _begins(one)):
+    # A change in place that has begun is completed, also if an edit has lowered the budget.
+    is_continued = all(
+        ">" in m.vms.get(one.vm.name, one.vm).tags.get(tags.TEMPLATE, "") for m in one.moments
+    )
+    if not (others and _begins(one)) or (is_continued and one.action is Action.UPDATE):
         return
     # A drain that began under an earlier spec is completed.
     specs = truth.world.specs_of(one.fleet.ref) if one.fleet.drain else [one.fleet]
