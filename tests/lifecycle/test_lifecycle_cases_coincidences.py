@@ -62,7 +62,7 @@ def test_forbidden_redeployment_repeats_no_restart() -> None:
     assert (web.kinds(vm(1)), bool(web.stalled)) == (["restart"], True)
 
 
-def test_stuck_drain_frees_the_surge_for_other_pools() -> None:
+def test_stuck_drain_frees_the_surge() -> None:
     """A drain that is overdue for a day no longer keeps the VMs of another pool from being replaced."""
     web = RunningFleet(
         hooks={"h": lambda call: HookResult.PENDING if call.member == vm(1) else HookResult.DONE},
