@@ -145,8 +145,8 @@ class Floor:
                 name: max(min(1, wanted), wanted - stuck[name]) for name, wanted in desired.items()
             }
         if not needs_substitute(self._context, reason, action):
-            # A person's request counts every missing VM. Scheduled work would wait for ever for a stopped one.
-            lasting = stuck if work.candidate.is_scheduled else Counter()
+            # A person's request and a voting group count every missing VM. Other work would wait for ever for a stopped one.
+            lasting = stuck if work.candidate.is_scheduled and not fleet.quorum else Counter()
             return {
                 name: max(1, wanted - lasting[name] - max(1, missing[name]))
                 for name, wanted in desired.items()
