@@ -145,7 +145,8 @@ class Mark:
     def ended(self) -> Mark | None:
         """Return what is left of a mark whose reason has ended: nothing, unless traffic must be restored."""
         if self.stays_drained:
-            return Mark(self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at)
+            drain = Mark(self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at)
+            return replace(drain, is_provisional=self.is_provisional)
         return Mark(self.key, Reason.DRAIN_ENDED, restoring=True) if self.has_no_traffic else None
 
     def is_in_progress(self, instance: Instance, now: datetime) -> bool:
