@@ -27,13 +27,19 @@ def running_daemon(place: Path, *arguments: str) -> Iterator[Callable[..., dict[
         stderr=subprocess.PIPE,
         text=True,
     ) as process:
+        # Lines about different subjects have no fixed order.
+        skipped: list[dict[str, object]] = []
 
         def line(**facts: object) -> dict[str, object]:
             assert process.stderr is not None
-            for text in process.stderr:
-                found: dict[str, object] = json.loads(text) if text.startswith("{") else {}
+            for found in skipped:
                 if facts.items() <= found.items():
                     return found
+            for text in process.stderr:
+                found = json.loads(text) if text.startswith("{") else {}
+                if facts.items() <= found.items():
+                    return found
+                skipped.append(found)
             raise AssertionError(f"it ended without {facts}")
 
         try:

@@ -15,6 +15,10 @@ REASONS: tuple[tuple[str, tuple[str, ...]], ...] = (
         (r"VirtualMachineScaleSetVMs_Get answer `zones\[\]` is not of type string",),
     ),
     (
+        "An image is shown only with what tells that it exists; its content is not emulated.",
+        (r"^GET images body `(properties\.\w+|tags|type)`.* is not shown",),
+    ),
+    (
         (
             "The recording is incomplete: the request that explains Azure's answer (a deleted group, a lock, "
             "a deployment, a quota) is missing."

@@ -48,6 +48,7 @@ class _Pass:
 
     moments: list[Moment] = field(default_factory=list)
     taken: set[str] = field(default_factory=set)
+    is_over: bool = False
 
 
 class LifecycleChecker(LifecycleTruth):
@@ -70,15 +71,18 @@ class LifecycleChecker(LifecycleTruth):
         self._operations: Counter[tuple[str, Action]] = Counter()
 
     def pass_started(self, process: Process, ref: ScaleSetRef) -> None:
-        """Forget the previous pass."""
+        """Forget the previous pass when the list is answered: a daemon also lists a scale set while a pass is running."""
         super().pass_started(process, ref)
-        self._passes[process, ref.name] = _Pass()
+        self._passes.setdefault((process, ref.name), _Pass()).is_over = True
 
     def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
         """Remember the true state."""
         super().observation_answered(process, ref)
         moment = self.moment(ref)
-        self._passes.setdefault((process, ref.name), _Pass()).moments.append(moment)
+        this = self._passes.get((process, ref.name))
+        if this is None or this.is_over:
+            this = self._passes[process, ref.name] = _Pass()
+        this.moments.append(moment)
         self.had_quota |= bool(self.world.region.scenario.quotas)
         self.seen_unhealthy |= {
             name
