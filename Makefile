@@ -58,7 +58,7 @@ prometheus: $(RUNTIME_STAMP) ## unpack Prometheus and promtool into .venv, for t
 	  || echo "Prometheus cannot be downloaded: the tests of alerts and panels are skipped" >&2
 
 # Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
-test: $(STAMP) browser prometheus ## run all tests (seven minutes)
+test: $(STAMP) browser prometheus ## run all tests (about eight minutes)
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 
 thorough: $(STAMP) browser prometheus ## run all tests with all cases, of which `make test` samples a part
