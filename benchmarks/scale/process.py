@@ -91,7 +91,7 @@ def _in_use(daemon: RunningDaemon, url: str, size: Size, specs: Path) -> Iterato
         yield from readers.rows(daemon, size)
         seconds = _seconds_to_change(daemon, url, range(3), edit)
         yield Row("replicas raised in a plain directory → first change", seconds, "s", 2, METHOD)
-        # Such an edit could be a part of a larger one, so the directory must stay the same for two seconds.
+        # Such an edit could be a part of a larger one, so the directory must stay the same for longer.
         other = partial(edit, more="  tags: {team: platform}\n")
         seconds = _seconds_to_change(daemon, url, range(3, 6), other)
         yield Row("other edit in a plain directory → first change", seconds, "s", 2, METHOD)

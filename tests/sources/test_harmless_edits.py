@@ -1,4 +1,4 @@
-"""In a plain directory, only edits that would be harmless as a part of a larger one are accepted without the usual wait."""
+"""In a plain directory, an edit of one file waits less, and least if it would be harmless as a part of a larger one."""
 
 from __future__ import annotations
 
@@ -6,13 +6,19 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.files.plain_source import SETTLE_SECONDS, STEP_SECONDS, PlainSource
+from controller.sources.files.plain_source import (
+    ONE_FILE_SHARE,
+    SETTLE_SECONDS,
+    STEP_SECONDS,
+    PlainSource,
+)
 from tests.sources.source_setup import ScriptedClock, snapshot, write
 from tests.spec.spec_texts import WEB
 
 if TYPE_CHECKING:
     from pathlib import Path
 
+ONE_FILE_SECONDS = ONE_FILE_SHARE * SETTLE_SECONDS
 MORE = WEB.replace("replicas: 6", "replicas: 7")
 API = WEB.replace("name: web\n", "name: api\n")
 HOLD = "  protection: {instances: [{name: web-000001, owner: ann, reason: debugging}]}\n"
@@ -40,25 +46,35 @@ def wait_after(specs: Path, before: str, **edits: str) -> float:
     ids=["replicas", "hold", "suspension", "suspend"],
 )
 def test_additions_are_quick(tmp_path: Path, after: str) -> None:
-    """More VMs, a hold and a suspension are accepted after one step, and their removal after the whole wait."""
+    """More VMs, a hold and a suspension are accepted after one step, and their removal like other edits."""
     assert wait_after(tmp_path, WEB, web=after) == STEP_SECONDS
-    assert wait_after(tmp_path, after, web=WEB) == SETTLE_SECONDS
+    assert wait_after(tmp_path, after, web=WEB) == ONE_FILE_SECONDS
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        pytest.param(WEB + HOLD, MORE, id="end of the file is missing"),
+        pytest.param(WEB, MORE.replace("64", "128"), id="template changes too"),
+        pytest.param(WEB, MORE + "  state: Absent\n", id="fleet is deleted"),
+        pytest.param(WEB, WEB + "# more may follow\n", id="no effect"),
+    ],
+)
+def test_other_edits_of_one_file(tmp_path: Path, before: str, after: str) -> None:
+    """An edit of one file that changes or lacks anything else waits a second and a half."""
+    assert wait_after(tmp_path, before, web=after) == 1.5
 
 
 @pytest.mark.parametrize(
     ("before", "edits"),
     [
-        pytest.param(WEB + HOLD, {"web": MORE}, id="end of the file is missing"),
         pytest.param(LAST + "6\n", {"web": LAST + "8"}, id="number is cut off"),
-        pytest.param(WEB, {"web": MORE.replace("64", "128")}, id="template changes too"),
-        pytest.param(WEB, {"web": MORE + "  state: Absent\n"}, id="fleet is deleted"),
         pytest.param(WEB, {"web": MORE, "api": API + "# copied\n"}, id="two files"),
         pytest.param(WEB, {"web": MORE, "db": API.replace("api\n", "db\n")}, id="new file"),
-        pytest.param(WEB, {"web": WEB + "# more may follow\n"}, id="no effect"),
     ],
 )
-def test_other_edits_wait(tmp_path: Path, before: str, edits: dict[str, str]) -> None:
-    """An edit that changes or lacks anything else waits for the whole time."""
+def test_copies_wait(tmp_path: Path, before: str, edits: dict[str, str]) -> None:
+    """An incomplete last line and changes of several files wait for the whole time."""
     assert wait_after(tmp_path, before, **edits) == SETTLE_SECONDS
 
 

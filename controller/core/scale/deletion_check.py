@@ -60,6 +60,12 @@ def needs_fresh_observation(fleet: Fleet, plan: Plan) -> bool:
     return (is_counted and bool(delete_batch(fleet, plan))) or _takes_out_of_service(plan)
 
 
+def is_disruptive(plan: Plan) -> bool:
+    """Whether a plan deletes, drains or stops a VM, or changes one in place."""
+    operates = any(step.action is not Action.START for step in plan.operations)
+    return bool(plan.deletes or plan.migrations) or operates or _takes_out_of_service(plan)
+
+
 def _takes_out_of_service(plan: Plan) -> bool:
     """Whether a VM that may serve is about to be drained or restarted."""
     restarts = any(

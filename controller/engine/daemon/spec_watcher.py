@@ -40,6 +40,8 @@ RESCAN_SECONDS = 30.0
 """The longest time until a change is noticed without a file notification."""
 RETRY_SECONDS = 2.0
 """How soon a source is read again that was being written."""
+RECHECK_SECONDS = 1.0
+"""How soon a source is read again after an edit. Without file notifications, the rest of a copy would be noticed too late."""
 READ_LIMIT_SECONDS = 30.0
 """A source whose reading takes longer counts as unreadable."""
 
@@ -204,10 +206,13 @@ class SpecWatcher:
             # Cleared before the reading, so that a change during the reading starts another one.
             watched.is_changing = watched.wake_up.is_set()
             watched.wake_up.clear()
+            before = watched.reading
             await self._read(watched)
             self._update()
             watched.is_changing = False
             wait = self._rescan_seconds
+            if before and watched.reading and before.revision != watched.reading.revision:
+                wait = min(wait, RECHECK_SECONDS)
             if (
                 watched.reading is not None
                 and watched.reading.error

@@ -15,6 +15,7 @@ from controller.core.desired.accepted_specs import superseded
 from controller.core.model import manager
 from controller.core.model.observed import Memory
 from controller.core.model.tags import MANAGER
+from controller.core.scale.deletion_check import is_disruptive
 from controller.core.schedule import NextPass, PassSummary, Urgency, next_pass, spread, with_jitter
 from controller.engine.gate.lease_fence import with_lease
 from controller.engine.gate.request_gate import gated_provider
@@ -56,9 +57,15 @@ if TYPE_CHECKING:
 PASS_SECONDS = 900.0
 """Timeout of a pass. Its longest regular wait, for a new scale set, is a tenth of that."""
 
-SETTLE_SECONDS = 3.0
-"""How long after an edit VMs are deleted at the earliest. One change of many specs can arrive file by file, and whether it
-removes many VMs shows only when all of them have been read."""
+SETTLE_SECONDS = 3.5
+"""How long after an edit VMs are deleted or disrupted at the earliest.
+
+One change of many specs can arrive file by file, and whether it removes many VMs shows only when all of them have been read.
+In a plain directory, the edit may also be the first part of a file.
+"""
+MAX_SETTLE_SECONDS = 30.0
+"""While further edits are being read, the wait continues up to this time."""
+_READING_POLL_SECONDS = 0.25
 
 _PROGRESS = frozenset({Verb.CREATE, Verb.DELETE, Verb.TAG})
 """Actions that bring a fleet closer to its spec. A reserved serial number alone does not."""
@@ -241,8 +248,8 @@ async def _plan_and_act(
         fleet = await _with_older_revision(deps, state, fleet, planned)
         planned = await plan(fleet)
     age = deps.monotonic_clock.elapsed - state.edited_at
-    if planned.plan is not None and planned.plan.requested_deletions and age < SETTLE_SECONDS:
-        await deps.monotonic_clock.sleep(SETTLE_SECONDS - age)
+    if age < SETTLE_SECONDS and planned.plan is not None and is_disruptive(planned.plan):
+        await _wait_for_further_edits(deps, age)
         planned = await plan(fleet)
     frozen = state.accepted_spec.freeze is not None and not fleet.is_frozen
     if deps.dry_run or deps.problem() is not None:
@@ -258,6 +265,15 @@ async def _plan_and_act(
         wrap_provider=deps.wrap_provider,
         services=deps.services,
     )
+
+
+async def _wait_for_further_edits(deps: Dependencies, age: float) -> None:
+    """Wait until an edit that was accepted ``age`` seconds ago is unlikely to be continued."""
+    clock = deps.monotonic_clock
+    end = clock.elapsed + MAX_SETTLE_SECONDS - age
+    await clock.sleep(SETTLE_SECONDS - age)
+    while deps.store.is_behind() and clock.elapsed < end:
+        await clock.sleep(_READING_POLL_SECONDS)
 
 
 async def _with_older_revision(

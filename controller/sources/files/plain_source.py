@@ -2,7 +2,7 @@
 
 Nothing signals that an edit is complete. Therefore the content is accepted only if it stays the
 same for some time, while git is not changing the directory. It is also read in between, so that the
-wait starts again as soon as something changes. An edit that only adds VMs or protection waits much less.
+wait starts again as soon as something changes. An edit of one file waits less, and much less if it only adds VMs or protection.
 """
 
 from __future__ import annotations
@@ -56,6 +56,11 @@ SETTLE_SECONDS = 2.0
 """How long the content must stay the same. With 100 ms, a checkout that stalled for 250 ms was accepted.
 
 With two seconds, the first action follows at most four seconds after the edit.
+"""
+ONE_FILE_SHARE = 0.75
+"""The part of the settle time that an edit of one file waits, so that the first change follows within two seconds.
+
+The rest of an unfinished copy is still accepted in time to prevent deletions, because the daemon delays them after each edit.
 """
 OLD_FILES = 2
 """At the start, files that have not changed for this many times the settle time have settled.
@@ -159,35 +164,30 @@ class PlainSource:
 
     def _stays_unchanged(self, reading: _Reading) -> bool:
         """Wait for the settle time. Return False as soon as something has changed."""
-        is_quick = self._is_old(reading) or self._only_adds(reading)
-        seconds = STEP_SECONDS if is_quick else self._settle_seconds
-        settled_at = reading.read_at + seconds
+        settled_at = reading.read_at + self._wait_seconds(reading)
         while (left := settled_at - self._clock.elapsed) > 0:
             self._clock.wait(min(STEP_SECONDS, left))
             if self._compare(reading) != (True, True):
                 return False
         return True
 
-    def _only_adds(self, reading: _Reading) -> bool:
-        """Whether one spec file has changed since the last result, in a way that would be harmless as a part of more."""
+    def _wait_seconds(self, reading: _Reading) -> float:
+        """Return how long the content must stay the same."""
         if self._settled is None:
-            return False
+            return STEP_SECONDS if self._is_old(reading) else self._settle_seconds
         last = self._settled[0]
-        if (last.errors, last.referenced) != (reading.errors, reading.referenced):
-            return False
-        if [one.path for one in last.files] != [one.path for one in reading.files]:
-            return False
-        edited = [new for old, new in zip(last.files, reading.files, strict=True) if old != new]
-        # Without the end of its last line, a number may have been cut off.
-        if len(edited) != 1 or not edited[0].content.endswith(b"\n"):
-            return False
+        edited = _single_edit(last, reading)
+        if edited is None:
+            return self._settle_seconds
         # A file that it refers to may be copied next, and new VMs would keep the old content.
-        stands_alone = all(path != edited[0].path for path, _ in reading.referenced)
-        return only_adds(last.specs, reading.specs, may_grow=stands_alone)
+        stands_alone = all(path != edited.path for path, _ in reading.referenced)
+        if only_adds(last.specs, reading.specs, may_grow=stands_alone):
+            return STEP_SECONDS
+        return ONE_FILE_SHARE * self._settle_seconds
 
     def _is_old(self, reading: _Reading) -> bool:
-        """Whether this is the first reading, and its files and directories were last changed long enough ago."""
-        if self._now is None or self._settled is not None or reading.errors:
+        """Whether the files and directories of a reading were last changed long enough ago."""
+        if self._now is None or reading.errors:
             return False
         paths = [*directories_below(Path(self.root)), *(Path(one.path) for one in reading.files)]
         paths += [Path(os.path.realpath(path)).parent / name for path, name in reading.referenced]
@@ -237,6 +237,17 @@ class PlainSource:
             f"{self.root} has been changing for {seconds} s. Changes are accepted when nothing has "
             f"changed for {self._settle_seconds:g} s",
         )
+
+
+def _single_edit(last: _Reading, reading: _Reading) -> SourceFile | None:
+    """Return the spec file that has changed, if nothing else has and its last line is complete."""
+    if (last.errors, last.referenced) != (reading.errors, reading.referenced):
+        return None
+    if [one.path for one in last.files] != [one.path for one in reading.files]:
+        return None
+    edited = [new for old, new in zip(last.files, reading.files, strict=True) if old != new]
+    # Without the end of its last line, a number may have been cut off.
+    return edited[0] if len(edited) == 1 and edited[0].content.endswith(b"\n") else None
 
 
 def directories_below(path: Path) -> tuple[Path, ...]:
