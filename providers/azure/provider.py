@@ -110,6 +110,8 @@ class AzureProvider(AzureCompanions):
         observed_at = connection.clock.now
         if names is None:
             self._start_reading_sizes(ref)
+        else:
+            names = await self._deletions.without_deleted(connection, ref, names)
         vms, (group, locks) = await _read_all(reader, names, self._locks)
         known = ScaleSetSnapshot(observed_at, group, (), locks, complete=names is None)
         found = await self._with_instances(reader, known, vms)
@@ -139,6 +141,8 @@ class AzureProvider(AzureCompanions):
         self, reader: Reader, known: ScaleSetSnapshot, vms: Sequence[Vm]
     ) -> ScaleSetSnapshot:
         """Add VMs to a snapshot, with the reasons of their failures and the locks of their disks in other groups."""
+        if known.complete:
+            self._deletions.note_list(reader.ref, vms)
         reasons = await self._failures.find(reader.connection, reader.ref, vms)
         undeleted = await self._deletions.find(reader.connection, reader.ref, vms)
         instances = _with_failed_deletions(instances_of(vms, reasons), undeleted)
@@ -212,13 +216,14 @@ class AzureProvider(AzureCompanions):
     async def create(self, ref: ScaleSetRef, request: InstanceRequest) -> None:
         """Start to create an instance."""
         self._group_lists.note_change(ref)
+        self._deletions.note_creation(ref, request.name)
         operation = await Writer(self._connection(), ref).create(request)
         self._failures.remember(ref, request.name, operation)
 
     async def delete(self, ref: ScaleSetRef, names: Sequence[str]) -> None:
         """Start to delete these instances as one batch."""
         operation = await Writer(self._connection(), ref).delete(names)
-        self._deletions.remember(ref, names, operation)
+        self._deletions.remember_batch(ref, names, operation)
 
     async def operate(self, ref: ScaleSetRef, name: str, operation: Operation) -> None:
         """Start an operation on one instance: a power operation, patches, a change in place, or its deletion."""
