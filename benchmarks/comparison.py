@@ -68,10 +68,11 @@ def compare(runs: int, *, real_speed: bool) -> str:
                 time.sleep(STAGGER_SECONDS)
         with emulator(speed=FAST, seed=0, traffic=True) as arm:
             counted = [*_life_of_a_fleet(arm, az=AZ.exists()), *_large_fleet(arm, 1)]
+            second = _checked(arm, "second-rg", FEW, evenkeel(arm, "second-rg", FEW, _WAIT))
         results += (one.result() for one in waiting)
     load = os.getloadavg()[1]
     setting = f"{clients.versions()}; {runs} runs;\nload average at the end: {load:.0f}"
-    return tables.render(_grouped(results, counted), setting)
+    return tables.render(_grouped(results, counted), second, setting)
 
 
 def _grouped(results: Iterable[Result], counted: Iterable[Result]) -> tables.Figures:

@@ -50,12 +50,16 @@ GOALS = (
 REQUEST_GOAL = 60
 
 
-def render(figures: Figures, setting: str) -> str:
-    """Return the machine, the table of goals and the table of all clients as Markdown."""
+def render(figures: Figures, second: Figure, setting: str) -> str:
+    """Return the machine, the table of goals and the table of all clients as Markdown.
+
+    ``second`` is the creation of another fleet, for which the list of VM sizes is already in the state directory.
+    """
     goals = ["| task | compared with | Evenkeel | goal | |", "|---|---|---:|---:|---|"]
+    goals += [*_goal_rows(figures), *_request_rows(figures, second)]
     times = ["| task | client | seconds | CPU seconds | requests |", "|---|---|---:|---:|---:|"]
     head = f"{os.cpu_count()} cores ({_processor()}), {setting}."
-    return "\n".join([head, "", *goals, *_goal_rows(figures), "", *times, *_time_rows(figures)])
+    return "\n".join([head, "", *goals, "", *times, *_time_rows(figures)])
 
 
 def _goal_rows(figures: Figures) -> Iterator[str]:
@@ -67,9 +71,13 @@ def _goal_rows(figures: Figures) -> Iterator[str]:
         title = f"{task}, CPU time" if attribute == "cpu" else task
         shown = _spread(ratios, 1 if base == PYTHON else 2, " x")
         yield f"| {title} | {base} | {shown} | {goal} x | {_verdict(median(ratios), goal)} |"
-    own, other = (_requests(figures[Task.CREATE, client]) for client in (EVENKEEL, SDK))
-    verdict = _verdict(own, REQUEST_GOAL)
-    yield f"| requests for {Task.CREATE} | {SDK}: {other} | {own} | {REQUEST_GOAL} | {verdict} |"
+
+
+def _request_rows(figures: Figures, second: Figure) -> Iterator[str]:
+    first, other = (_requests(figures[Task.CREATE, client]) for client in (EVENKEEL, SDK))
+    for case, own in (("sizes stored", _requests([second])), ("empty state directory", first)):
+        title, verdict = f"requests for {Task.CREATE}, {case}", _verdict(own, REQUEST_GOAL)
+        yield f"| {title} | {SDK}: {other} | {own} | {REQUEST_GOAL} | {verdict} |"
 
 
 def _time_rows(figures: Figures) -> Iterator[str]:
