@@ -58,19 +58,24 @@ def suggest_field(name: str, parent: Path, known: tuple[str, ...]) -> str:
     if name in _HOOK_FIELDS and (field := next((f for f in ("hooks", "gate") if f in known), "")):
         return f"hooks are defined in the operator's configuration file; name one in `{field}`"
     closest = closest_field(name, known)
-    if closest:
-        return f"did you mean `{closest}`?"
     elsewhere = SYNONYMS.get(name, name)
-    places = field_locations().get(elsewhere)
-    if places:
-        here = format_path(parent)
-        place = next((p for p in places if p.startswith(here)), places[0])
-        return (
-            f"`{elsewhere}` belongs in `{place}`"
-            if place
-            else f"`{elsewhere}` is a top-level field"
-        )
+    place = "" if elsewhere in known else _place_of(elsewhere, parent)
+    if closest:
+        # A field that exists elsewhere may be either in the wrong place or mistaken for a similar one.
+        return f"did you mean `{closest}`? {place}".rstrip()
+    if place:
+        return place
     return "valid fields: " + ", ".join(known) if known else ""
+
+
+def _place_of(name: str, parent: Path) -> str:
+    """Say where a field belongs, preferably below ``parent``; empty if no such field exists."""
+    places = field_locations().get(name)
+    if not places:
+        return ""
+    here = format_path(parent)
+    place = next((p for p in places if p.startswith(here)), places[0])
+    return f"`{name}` belongs in `{place}`" if place else f"`{name}` is a top-level field"
 
 
 def suggest_type_fix(expected: str, path: Path, node: Node | None) -> str:

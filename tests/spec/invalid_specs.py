@@ -167,6 +167,14 @@ INVALID_SPECS = (
         "`zones` belongs in `spec.placement`",
     ),
     InvalidSpec(
+        "field in wrong place that resembles another",
+        "  replicas: 6",
+        "  replicas: 6\n  minReplicas: 3",
+        "EK0201",
+        (12, 3),
+        "did you mean `replicas`? `minReplicas` belongs in `spec.autoscale`",
+    ),
+    InvalidSpec(
         "Azure's name for a field",
         "  replicas: 6",
         "  capacity: 6",
