@@ -95,7 +95,8 @@ class Snapshot:
 
     ``files`` are the spec files, ``referenced`` the files that they refer to, ``specs`` the result
     of compiling them. ``work_tree`` is the top of the git checkout of this revision, empty if there is none, and
-    ``uncommitted`` are files in it that differ from the revision.
+    ``uncommitted`` are files in it that differ from the revision. ``unsettled_seconds``: the revision was returned
+    early, and may be the first part of an edit unless it stays the same for this much longer.
     """
 
     root: str
@@ -105,6 +106,7 @@ class Snapshot:
     referenced: ReferencedFiles = field(default_factory=dict)
     uncommitted: tuple[str, ...] = ()
     work_tree: str = ""
+    unsettled_seconds: float = 0.0
 
     def read_file(self, source: SourceFile, relative: str) -> bytes:
         """Return a file that a spec refers to, from this revision. Raises ``FileRefusedError``."""

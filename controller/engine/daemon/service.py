@@ -176,6 +176,7 @@ class Service:
             host=self._state.host,
         )
         self.store.is_behind = lambda: self._watcher is not None and self._watcher.is_behind
+        self.store.is_unsettled = self._watcher.is_unsettled
         self._log.line(
             "started",
             version=version_of_this(),

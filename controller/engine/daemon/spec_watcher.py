@@ -7,6 +7,7 @@ others. File notifications start a reading earlier, but sources are also read wi
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
@@ -40,18 +41,31 @@ RESCAN_SECONDS = 30.0
 """The longest time until a change is noticed without a file notification."""
 RETRY_SECONDS = 2.0
 """How soon a source is read again that was being written."""
-RECHECK_SECONDS = 1.0
-"""How soon a source is read again after an edit. Without file notifications, the rest of a copy would be noticed too late."""
 READ_LIMIT_SECONDS = 30.0
 """A source whose reading takes longer counts as unreadable."""
+_MIN_PAUSE_SECONDS = 0.01
+"""A timer may end a little early, and the time that is then left can be too short for another one."""
 
-_Reading: TypeAlias = "tuple[SourceContent, tuple[Diagnostic, ...], dict[TextKey, SpecText], str]"
 OnChange: TypeAlias = Callable[[AcceptedSpecs], None]
+
+
+@dataclass(frozen=True, slots=True)
+class _Reading:
+    """The result of reading one source once."""
+
+    content: SourceContent
+    diagnostics: tuple[Diagnostic, ...] = ()
+    texts: dict[TextKey, SpecText] = field(default_factory=dict)
+    warning: str = ""
+    unsettled_seconds: float = 0.0
 
 
 @dataclass(slots=True)
 class _WatchedSource:
-    """One source with its last content. ``is_changing``: it is being read because its files have changed."""
+    """One source with its last content. ``is_changing``: it is being read because its files have changed.
+
+    Edits accepted from ``unsettled_since`` on may be incomplete, until a reading from ``settles_at`` on finds no further one.
+    """
 
     source: SpecSource
     host: Host
@@ -61,9 +75,24 @@ class _WatchedSource:
     diagnostics: tuple[Diagnostic, ...] = ()
     warning: str = ""
     is_changing: bool = False
+    unsettled_since: float = math.inf
+    settles_at: float = math.inf
 
     def __post_init__(self) -> None:
         self.watch = self.host.watch(self.source.watched, self.wake_up.set)
+
+    def note(self, found: _Reading, began: float, now: float) -> None:
+        """Keep the result of a reading that began at ``began``."""
+        is_same = self.reading is not None and self.reading.revision == found.content.revision
+        self.reading = found.content
+        self.diagnostics, self.warning = found.diagnostics, found.warning
+        if found.content.error is not None:
+            self.settles_at = math.inf
+        elif not found.unsettled_seconds or (is_same and began >= self.settles_at):
+            self.unsettled_since = self.settles_at = math.inf
+        elif not is_same:
+            self.unsettled_since = min(self.unsettled_since, now)
+            self.settles_at = now + found.unsettled_seconds
 
 
 class SpecWatcher:
@@ -127,6 +156,12 @@ class SpecWatcher:
     def is_behind(self) -> bool:
         """Whether files have changed that have not been read completely."""
         return any(one.is_changing or one.wake_up.is_set() for one in self._watched)
+
+    def is_unsettled(self, root: str, edited_at: float) -> bool:
+        """Whether an edit of this source that was accepted at this time may still be the first part of a larger one."""
+        return any(
+            one.source.root == root and one.unsettled_since <= edited_at for one in self._watched
+        )
 
     def text_of(self, spec: AcceptedSpec) -> SpecText | None:
         """Return the file from which an accepted spec was read; None if it is not known."""
@@ -206,13 +241,11 @@ class SpecWatcher:
             # Cleared before the reading, so that a change during the reading starts another one.
             watched.is_changing = watched.wake_up.is_set()
             watched.wake_up.clear()
-            before = watched.reading
             await self._read(watched)
             self._update()
             watched.is_changing = False
-            wait = self._rescan_seconds
-            if before and watched.reading and before.revision != watched.reading.revision:
-                wait = min(wait, RECHECK_SECONDS)
+            left = watched.settles_at - self._monotonic_clock.elapsed
+            wait = min(self._rescan_seconds, max(left, _MIN_PAUSE_SECONDS))
             if (
                 watched.reading is not None
                 and watched.reading.error
@@ -222,13 +255,16 @@ class SpecWatcher:
             await sleep_unless(watched.wake_up, wait, self._monotonic_clock)
 
     async def _read(self, watched: _WatchedSource) -> None:
+        began = self._monotonic_clock.elapsed
         task = asyncio.ensure_future(self._run_in_thread(lambda: self._read_source(watched.source)))
         try:
             done, _ = await asyncio.wait({task}, timeout=self._read_limit_seconds)
             if not done:
                 watched.reading = _timed_out(watched.source.root, self._read_limit_seconds)
                 self._update()
-            watched.reading, watched.diagnostics, texts, watched.warning = await task
+            found = await task
+            watched.note(found, began, self._monotonic_clock.elapsed)
+            texts = found.texts
             # Known texts are kept, because each reading creates equal copies.
             self._texts |= {key: one for key, one in texts.items() if self._texts.get(key) != one}
         finally:
@@ -242,18 +278,19 @@ class SpecWatcher:
                 error = SourceError(
                     str(snapshot.code), snapshot.message, transient=snapshot.is_transient
                 )
-                return SourceContent(source.root, error=error), (), {}, ""
+                return _Reading(SourceContent(source.root, error=error))
             was = self.accepted.source(source.root)
             older = parse_revision(was.revision) if was else None
             descends = source.descends(older, snapshot.revision) if older else None
-            return (
+            return _Reading(
                 source_content(snapshot, descends),
                 snapshot.specs.diagnostics,
                 texts_of(snapshot),
                 _uncommitted(snapshot),
+                snapshot.unsettled_seconds,
             )
         except Exception as error:  # noqa: BLE001 -- no input may end the daemon
-            return _internal_error(source.root, error), (), {}, ""
+            return _Reading(_internal_error(source.root, error))
 
     def _update(self) -> None:
         readings = [watched.reading for watched in self._watched if watched.reading is not None]

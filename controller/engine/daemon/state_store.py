@@ -188,7 +188,8 @@ class StateSnapshot:
 class StateStore:
     """The latest state of the daemon. Only the daemon calls the methods that change it.
 
-    ``is_behind`` returns whether specs have changed that have not been accepted yet.
+    ``is_behind`` returns whether specs have changed that have not been accepted yet. ``is_unsettled`` returns whether an
+    edit, given by its source and ``edited_at``, may still be the first part of a larger one.
     """
 
     started_at: datetime
@@ -196,6 +197,7 @@ class StateStore:
     simulated: bool = False
     version: int = 0
     is_behind: Callable[[], bool] = lambda: False
+    is_unsettled: Callable[[str, float], bool] = lambda _root, _edited_at: False
     _fleets: dict[str, FleetState] = field(default_factory=dict)
     _sources: tuple[SourceStatus, ...] = ()
     _log: EventLog = field(default_factory=EventLog)

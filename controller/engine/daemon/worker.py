@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from controller.core.context.pending_deletions import after_clock_change, after_interrupted_pass
 from controller.core.desired.accepted_specs import superseded
+from controller.core.desired.first_part import is_harmless
 from controller.core.model import manager
 from controller.core.model.observed import Memory
 from controller.core.model.tags import MANAGER
@@ -61,10 +62,9 @@ SETTLE_SECONDS = 3.5
 """How long after an edit VMs are deleted or disrupted at the earliest.
 
 One change of many specs can arrive file by file, and whether it removes many VMs shows only when all of them have been read.
-In a plain directory, the edit may also be the first part of a file.
 """
 MAX_SETTLE_SECONDS = 30.0
-"""While further edits are being read, the wait continues up to this time."""
+"""While further edits are being read, a pass waits up to this time. If its own edit has not settled by then, it changes nothing."""
 _READING_POLL_SECONDS = 0.25
 
 _PROGRESS = frozenset({Verb.CREATE, Verb.DELETE, Verb.TAG})
@@ -247,14 +247,13 @@ async def _plan_and_act(
     if planned.plan is not None and planned.plan.is_managed_elsewhere:
         fleet = await _with_older_revision(deps, state, fleet, planned)
         planned = await plan(fleet)
-    age = deps.monotonic_clock.elapsed - state.edited_at
-    if age < SETTLE_SECONDS and planned.plan is not None and is_disruptive(planned.plan):
-        await _wait_for_further_edits(deps, age)
+    while _waits_for_edits(deps, state, planned) and await _has_waited(deps, state, planned):
         planned = await plan(fleet)
     frozen = state.accepted_spec.freeze is not None and not fleet.is_frozen
     if deps.dry_run or deps.problem() is not None:
         return planned
-    if frozen or _superseded(deps, state):
+    is_early = _waits_for_edits(deps, state, planned) or _needs_whole_edit(deps, state, planned)
+    if frozen or is_early or _superseded(deps, state):
         return await with_history(fleet, planned, provider, deps.clock, deps.wrap_provider)
     started.append(planned)
     return await deps.apply(
@@ -267,13 +266,32 @@ async def _plan_and_act(
     )
 
 
-async def _wait_for_further_edits(deps: Dependencies, age: float) -> None:
-    """Wait until an edit that was accepted ``age`` seconds ago is unlikely to be continued."""
-    clock = deps.monotonic_clock
-    end = clock.elapsed + MAX_SETTLE_SECONDS - age
-    await clock.sleep(SETTLE_SECONDS - age)
-    while deps.store.is_behind() and clock.elapsed < end:
-        await clock.sleep(_READING_POLL_SECONDS)
+async def _has_waited(deps: Dependencies, state: FleetState, planned: PassReport) -> bool:
+    """Wait for further edits. Return False if the spec was replaced, or if the daemon stops and reads no more of them."""
+    while _waits_for_edits(deps, state, planned):
+        if deps.store.view().stopping or _superseded(deps, state):
+            return False
+        await deps.monotonic_clock.sleep(_READING_POLL_SECONDS)
+    return True
+
+
+def _waits_for_edits(deps: Dependencies, state: FleetState, planned: PassReport) -> bool:
+    """Whether a plan follows an edit so closely that further edits may still withdraw it."""
+    age = deps.monotonic_clock.elapsed - state.edited_at
+    if planned.plan is None or age >= MAX_SETTLE_SECONDS:
+        return False
+    if is_disruptive(planned.plan) and (age < SETTLE_SECONDS or deps.store.is_behind()):
+        return True
+    return _needs_whole_edit(deps, state, planned)
+
+
+def _needs_whole_edit(deps: Dependencies, state: FleetState, planned: PassReport) -> bool:
+    """Whether the spec may be the first part of an edit, and its plan could do harm in that case."""
+    spec = state.accepted_spec
+    # A frozen fleet only grows, and its source may never settle.
+    if spec.freeze is not None or not deps.store.is_unsettled(spec.root, state.edited_at):
+        return False
+    return planned.plan is not None and not is_harmless(planned.plan)
 
 
 async def _with_older_revision(

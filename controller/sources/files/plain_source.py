@@ -8,7 +8,7 @@ wait starts again as soon as something changes. An edit of one file waits less, 
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
@@ -60,7 +60,7 @@ With two seconds, the first action follows at most four seconds after the edit.
 ONE_FILE_SHARE = 0.75
 """The part of the settle time that an edit of one file waits, so that the first change follows within two seconds.
 
-The rest of an unfinished copy is still accepted in time to prevent deletions, because the daemon delays them after each edit.
+The snapshot names the rest of the time. Until that has passed without a change, the daemon only adds VMs and changes tags.
 """
 OLD_FILES = 2
 """At the start, files that have not changed for this many times the settle time have settled.
@@ -131,13 +131,17 @@ class PlainSource:
         began = self._clock.elapsed
         while self._clock.elapsed <= began + ROUNDS * self._settle_seconds:
             reading = self._read_once()
-            if not self._stays_unchanged(reading):
+            seconds = self._wait_seconds(reading)
+            if not self._stays_unchanged(reading, seconds):
                 continue
             at_work = self._wait_for_git()
             if at_work:
                 return SourceReadError(self.root, SourceErrorCode.UNSETTLED, at_work)
             if self._compare(reading) == (True, True):
                 result = self._result(reading)
+                if self._settled is not None and isinstance(result, Snapshot):
+                    left = max(0.0, self._settle_seconds - seconds)
+                    result = replace(result, unsettled_seconds=left)
                 self._settled = (reading, result)
                 return result
         return self._unsettled()
@@ -162,9 +166,9 @@ class PlainSource:
             found.files, found.diagnostics, recorder.referenced, specs, digest, stamp, read_at
         )
 
-    def _stays_unchanged(self, reading: _Reading) -> bool:
-        """Wait for the settle time. Return False as soon as something has changed."""
-        settled_at = reading.read_at + self._wait_seconds(reading)
+    def _stays_unchanged(self, reading: _Reading, seconds: float) -> bool:
+        """Wait until a reading is this old. Return False as soon as something has changed."""
+        settled_at = reading.read_at + seconds
         while (left := settled_at - self._clock.elapsed) > 0:
             self._clock.wait(min(STEP_SECONDS, left))
             if self._compare(reading) != (True, True):

@@ -194,12 +194,12 @@ def run_service(
 ) -> tuple[ServiceSetup, T]:
     """Run a service over ``directory/specs`` together with a script. The region is ``speed`` times as fast."""
     region_provider = a_provider(**more.pop("scenario", {}))
-    time = VirtualClock(NOW)
+    time, reading_clock = VirtualClock(NOW), more.pop("reading_clock", None) or ReadingClock()
 
     async def story() -> tuple[ServiceSetup, T]:
         with _service_setup(directory, region_provider, speed, **more) as setup:
             stop = asyncio.Event()
-            source = open_source(str(directory / "specs"), ReadingClock(), kind=kind)
+            source = open_source(str(directory / "specs"), reading_clock, kind=kind)
             running = asyncio.create_task(setup.service.run([source], stop))
             try:
                 result = await script(setup)

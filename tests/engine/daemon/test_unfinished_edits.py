@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.daemon.spec_watcher import RECHECK_SECONDS
 from controller.engine.daemon.worker import MAX_SETTLE_SECONDS, SETTLE_SECONDS
-from tests.engine.daemon.service_setup import ServiceSetup, run_service
+from controller.engine.services.hook_runners import DoneHooks
+from controller.sources.files.plain_source import STEP_SECONDS
+from tests.engine.daemon.service_setup import ReadingClock, ServiceSetup, run_service
 from tests.harness.fakes.daemon_process import write_spec
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from pathlib import Path
+
+    from controller.core.model.hooks import HookAnswer, HookCall
+    from controller.spec.values import Fleet
 
 pytestmark = pytest.mark.slow(seconds=0.1)
 
@@ -71,9 +77,130 @@ def test_rest_of_a_copy_without_notification(tmp_path: Path, sku: str, replicas:
 
     async def script(setup: ServiceSetup) -> None:
         await _edit(setup, sku, replicas)
-        await setup.host.sleep(RECHECK_SECONDS / 2)
+        await setup.host.sleep(STEP_SECONDS)
         _write(tmp_path, sku, replicas, NO_DELETION)
         await setup.host.sleep(60)
 
     _write(tmp_path, "server", 3)
     assert _deleted_at(run_service(tmp_path, script)[0]) == []
+
+
+@dataclass
+class _CopyingClock(ReadingClock):
+    """While ``file`` is set, it grows whenever the source waits, so that the directory does not settle."""
+
+    file: Path | None = None
+
+    def wait(self, seconds: float) -> None:
+        super().wait(seconds)
+        if self.file is not None:
+            self.file.write_text(f"# {self.elapsed}\n")
+
+
+def _append(setup: ServiceSetup, text: str) -> None:
+    with (setup.directory / "specs" / "web.yaml").open("a") as file:
+        file.write(text)
+    setup.service.rescan()
+
+
+@pytest.mark.parametrize("seconds", [6, 50])
+def test_copy_that_continues_with_other_files(tmp_path: Path, seconds: int) -> None:
+    """The first part of a file deletes nothing while its rest cannot be accepted, because other files are still being copied."""
+    clock = _CopyingClock()
+
+    async def script(setup: ServiceSetup) -> None:
+        await _edit(setup, "server", 2)
+        await setup.host.sleep(STEP_SECONDS)
+        clock.file = tmp_path / "specs" / "other.yaml"
+        _append(setup, NO_DELETION)
+        await setup.host.sleep(seconds)
+        clock.file = None
+        await setup.host.sleep(120)
+
+    _write(tmp_path, "server", 3)
+    assert _deleted_at(run_service(tmp_path, script, reading_clock=clock)[0]) == []
+
+
+def test_deletion_after_a_long_copy(tmp_path: Path) -> None:
+    """A deletion that the complete edit also asks for is made after the copy has ended."""
+    clock = _CopyingClock()
+
+    async def script(setup: ServiceSetup) -> float:
+        await _edit(setup, "server", 2)
+        await setup.host.sleep(STEP_SECONDS)
+        clock.file = tmp_path / "specs" / "other.yaml"
+        clock.file.write_text("# begun\n")
+        await setup.host.sleep(MAX_SETTLE_SECONDS + 10)
+        clock.file = None
+        assert _deleted_at(setup) == []
+        return await setup.until(lambda: bool(_deleted_at(setup)))
+
+    _write(tmp_path, "server", 3)
+    assert run_service(tmp_path, script, reading_clock=clock)[1] < 70
+
+
+def test_shutdown_during_a_copy(tmp_path: Path) -> None:
+    """A daemon that stops before it has read the rest of a file deletes nothing, and ends in order."""
+
+    async def script(setup: ServiceSetup) -> None:
+        await _edit(setup, "server", 2)
+        await setup.host.sleep(STEP_SECONDS)
+
+    _write(tmp_path, "server", 3)
+    assert _deleted_at(run_service(tmp_path, script)[0]) == []
+
+
+def test_shutdown_while_edits_are_read(tmp_path: Path) -> None:
+    """A pass does not delay the shutdown for edits that are no longer read, and deletes nothing without them."""
+
+    async def script(setup: ServiceSetup) -> None:
+        await _edit(setup, "server", 2)
+        setup.service.store.is_behind = lambda: True
+        await setup.host.sleep(SETTLE_SECONDS + 1)
+
+    _write(tmp_path, "server", 3)
+    assert _deleted_at(run_service(tmp_path, script)[0]) == []
+
+
+@pytest.mark.parametrize(
+    "first", ["  update: {maxSurge: 1}\n", "  quorum: {admit: votes}\n"], ids=["rollout", "hook"]
+)
+def test_first_part_starts_nothing(tmp_path: Path, first: str) -> None:
+    """The first part of a file whose rest suspends the fleet causes no change and no call of a hook."""
+    called: list[HookCall] = []
+
+    class RecordingHooks(DoneHooks):
+        async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
+            called.extend(calls)
+            return await super().call(fleet, calls)
+
+    async def script(setup: ServiceSetup) -> list[str]:
+        await setup.until(lambda: setup.converged("web"))
+        await setup.host.sleep(100)
+        before, file = len(setup.provider.writes), tmp_path / "specs" / "web.yaml"
+        file.write_text(file.read_text().replace("sku: server", "sku: minimal"))
+        _append(setup, first)
+        await setup.host.sleep(STEP_SECONDS)
+        _append(setup, "  suspend: true\n")
+        await setup.host.sleep(60)
+        assert setup.state("web").accepted_spec.freeze is None
+        return [call for _, _, call in setup.provider.writes[before:]]
+
+    write_spec(tmp_path / "specs", "web", 3)
+    assert (run_service(tmp_path, script, hook_runner=RecordingHooks)[1], called) == ([], [])
+
+
+def test_scale_out_does_not_wait(tmp_path: Path) -> None:
+    """More VMs and other tags follow as soon as the edit is accepted."""
+
+    async def script(setup: ServiceSetup) -> float:
+        await setup.until(lambda: setup.converged("web"))
+        await setup.host.sleep(100)
+        before, started = len(setup.provider.writes), setup.host.elapsed
+        write_spec(tmp_path / "specs", "web", 4)
+        _append(setup, "  tags: {team: platform}\n")
+        await setup.host.sleep(10)
+        return setup.provider.writes[before][0] - started
+
+    write_spec(tmp_path / "specs", "web", 3)
+    assert run_service(tmp_path, script)[1] < STEP_SECONDS

@@ -113,11 +113,12 @@ def _read_without_error_handling(self: Any, source: Any) -> Any:
     found = source.read()
     if isinstance(found, SourceReadError):
         error = SourceError(str(found.code), found.message, transient=found.is_transient)
-        return SourceContent(source.root, error=error), (), {}
+        return spec_watcher._Reading(SourceContent(source.root, error=error))
     was = self.accepted.source(source.root)
     older = parse_revision(was.revision) if was else None
     descends = source.descends(older, found.revision) if older else None
-    return spec_watcher.source_content(found, descends), found.specs.diagnostics, {}
+    content = spec_watcher.source_content(found, descends)
+    return spec_watcher._Reading(content, found.specs.diagnostics)
 
 
 async def _stop_after_error(_self: Any, _part: str, begin: Any, stop: asyncio.Event) -> None:
