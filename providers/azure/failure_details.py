@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 MAX_OPERATIONS = 4096
 """Maximum number of remembered operations. The oldest ones are dropped first."""
 
+_FAILED = ProvisioningState.FAILED
 _NO_REASON = Failure("ProvisioningFailed", "Azure reports the state Failed without a reason.")
 
 
@@ -53,9 +54,9 @@ class FailureDetails:
         Extensions that another process installed are left out.
         """
         unexplained = [vm.name for vm in vms if _is_failed(vm) and failure_of(vm) is None]
-        unexplained += [
-            name for vm in vms for name in _unexplained_extensions(vm) if self._is_known(ref, name)
-        ]
+        if self._operations or self._known:
+            extensions = (name for vm in vms for name in _unexplained_extensions(vm))
+            unexplained += [name for name in extensions if self._is_known(ref, name)]
 
         async def read_failure(name: str) -> Failure:
             return await self._ask(connection, ref, name)
@@ -100,7 +101,7 @@ def _unexplained_extensions(vm: Vm) -> list[str]:
 
 def _is_failed(vm: Vm) -> bool:
     state = vm.properties.provisioning_state if vm.properties else ""
-    return provisioning_state(state) is ProvisioningState.FAILED
+    return provisioning_state(state) is _FAILED
 
 
 def drop_oldest(kept: dict[str, str] | dict[str, Failure]) -> None:

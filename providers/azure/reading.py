@@ -155,7 +155,10 @@ class Reader:
         """The locks of the other resource groups that contain these resources, such as disks of adopted VMs."""
         own = self.ref.resource_group_id.lower()
         inside = f"{own}/"
-        outside = [one for one in map(str.lower, resources) if not one.startswith(inside)]
+        # Most ids have the case of the spec, and need not be converted.
+        as_written = f"{self.ref.resource_group_id}/"
+        others = [one.lower() for one in resources if not one.startswith(as_written)]
+        outside = [one for one in others if not one.startswith(inside)]
         groups = sorted(set(map(_group_of, outside)) - {own, ""})
         found = await gather_limited(self._locks, groups, self.connection.clock)
         return tuple(
@@ -231,6 +234,8 @@ async def gather_limited(
     hundred fails. With a ``clock``, this includes throttled calls, when Azure allows them again. Waits for all calls before
     it raises the first error, so that none continues afterwards.
     """
+    if not names:
+        return []
     answers = await _attempt(read, names)
     for _ in range(MAX_REPEATS):
         failed = [at for at, answer in enumerate(answers) if isinstance(answer, _REPEATED)]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from datetime import datetime  # noqa: TC003 -- msgspec looks for it when it decodes
 from functools import lru_cache
+from operator import attrgetter
 from typing import TYPE_CHECKING, TypeVar
 
 import msgspec
@@ -19,8 +20,7 @@ from providers.azure.documents.vm_model import (
     Model,
     Network,
     Reference,
-    document_of,
-    image_version_of,
+    document_and_image_version,
 )
 from providers.base import (
     Failure,
@@ -36,6 +36,8 @@ from providers.errors import Transient
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
+    from providers.base import ProvisioningState
+
 T = TypeVar("T")
 
 _POWERS = {state.value: state for state in PowerState}
@@ -43,6 +45,7 @@ _HEALTH = {health.value.lower(): health for health in Health}
 _FAILED = "provisioningstate/failed"
 _POWER = "powerstate/"
 _SPOT = Priority.SPOT
+_CODE = attrgetter("code")
 
 
 class Status(msgspec.Struct, frozen=True, gc=False):
@@ -191,35 +194,46 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
     ``reasons`` has the errors of failed VMs and extensions for which the instance view shows none, by ``<vm>`` or
     ``<vm>/<extension>`` in lower case.
     """
-    failures = reasons or {}
     model = vm.properties or VmProperties()
     view = model.instance_view or InstanceView()
+    health = view.vm_health and view.vm_health.status
+    priority, state, power, health_state, shows_error = _states(
+        model.priority, model.provisioning_state, health and health.code, *map(_CODE, view.statuses)
+    )
+    failure = failure_of(vm) if shows_error else None
+    if reasons and failure is None:
+        failure = reasons.get(vm.name.lower())
+    has_extensions = vm.resources or view.extensions
     fault_domain, tags = view.platform_fault_domain, vm.tags or {}
     all_ids, owned_ids = _resources(model)
-    priority = _priority(model.priority)
+    document, image_version = document_and_image_version(model)
     maintenance, patches = view.maintenance_redeploy_status, view.patch_status
-    # A call with more than 15 keywords takes twice as long.
+    # In the order of the fields: with keywords, this call takes twice as long.
     return Instance(
         vm.name,
         _shared(vm.zones[0]) if vm.zones else None,
         model.platform_fault_domain if fault_domain is None else fault_domain,
         _shared(model.hardware_profile.vm_size) if model.hardware_profile else "",
         priority,
-        provisioning_state(model.provisioning_state),
-        _power(view.statuses),
-        _health(view.vm_health.status.code if view.vm_health and view.vm_health.status else ""),
+        state,
+        power,
+        health_state,
         in_utc(model.time_created),
         {name: _shared(value) for name, value in tags.items()},
-        resources=all_ids,
-        failure=failure_of(vm) or failures.get(vm.name.lower()),
-        document=document_of(model),
-        extensions=extensions_of(vm.name, vm.resources, view.extensions, failures),
-        owned_resources=owned_ids,
-        image_version=image_version_of(model),
-        maintenance_until=_maintenance_until(maintenance) if maintenance else None,
-        is_patching=patches is not None and _is_patching(patches),
-        identity_ids=_identity_ids(vm),
-        unique_id=model.vm_id.lower() if model.vm_id and priority is _SPOT else None,
+        all_ids,
+        failure,
+        False,  # noqa: FBT003 -- protected: only a request of its own shows that
+        document,
+        extensions_of(vm.name, vm.resources, view.extensions, reasons or {})
+        if has_extensions
+        else (),
+        owned_ids,
+        None,  # deletion_failure
+        image_version,
+        _maintenance_until(maintenance) if maintenance else None,
+        patches is not None and _is_patching(patches),
+        () if vm.identity is None and model.hardware_profile else _identity_ids(vm),
+        model.vm_id.lower() if priority is _SPOT and model.vm_id else None,
     )
 
 
@@ -230,9 +244,8 @@ def _shared(text: str) -> str:
 
 
 def _identity_ids(vm: Vm) -> tuple[str, ...] | None:
-    if vm.identity is None:
-        return () if vm.has_model else None
-    return tuple(vm.identity.user_assigned_identities or ())
+    """None without ``identity``: a list with only instance views does not show it."""
+    return None if vm.identity is None else tuple(vm.identity.user_assigned_identities or ())
 
 
 def _maintenance_until(status: MaintenanceStatus) -> datetime | None:
@@ -246,30 +259,22 @@ def _is_patching(status: PatchStatus) -> bool:
     return last is not None and (last.status or "").lower() == "inprogress"
 
 
-@lru_cache(maxsize=16)
-def _priority(text: str | None) -> Priority:
-    # Spot was called "Low" before 2019.
-    return Priority.SPOT if (text or "").lower() in {"spot", "low"} else Priority.REGULAR
-
-
-def _power(statuses: Iterable[Status]) -> PowerState:
-    for status in statuses:
-        if found := _power_in(status.code):
-            return found
-    return PowerState.UNKNOWN
-
-
-@lru_cache(maxsize=256)  # all VMs share a few codes
-def _power_in(code: str) -> PowerState | None:
-    folded = code.lower()
-    if not folded.startswith(_POWER):
-        return None
-    return _POWERS.get(folded.removeprefix(_POWER), PowerState.UNKNOWN)
-
-
-@lru_cache(maxsize=16)
-def _health(code: str) -> Health:
-    return _HEALTH.get(code.rpartition("/")[2].lower(), Health.UNKNOWN)
+@lru_cache(maxsize=256)  # all VMs share a few combinations
+def _states(
+    priority: str | None, provisioning: str, health: str | None, *codes: str
+) -> tuple[Priority, ProvisioningState, PowerState, Health, bool]:
+    """Convert the states of a VM. The last value says whether one of the status ``codes`` is an error."""
+    powers = [
+        code.removeprefix(_POWER) for code in map(str.lower, codes) if code.startswith(_POWER)
+    ]
+    return (
+        # Spot was called "Low" before 2019.
+        Priority.SPOT if (priority or "").lower() in {"spot", "low"} else Priority.REGULAR,
+        provisioning_state(provisioning),
+        _POWERS.get(powers[0], PowerState.UNKNOWN) if powers else PowerState.UNKNOWN,
+        _HEALTH.get((health or "").rpartition("/")[2].lower(), Health.UNKNOWN),
+        any(map(_error_in, codes)),
+    )
 
 
 def failure_of(vm: Vm) -> Failure | None:
@@ -281,7 +286,6 @@ def failure_of(vm: Vm) -> Failure | None:
     return None
 
 
-@lru_cache(maxsize=256)
 def _error_in(code: str) -> str:
     head, _, error = code.rpartition("/")
     return error if head.lower() == _FAILED else ""

@@ -16,6 +16,17 @@ from providers.catalog import parse_image
 if TYPE_CHECKING:
     from providers.base import Document, Json
 
+    _ManagedSettings = tuple[str | None, "Reference | None", "DiskSecurity | None"]
+    _DiskSettings = tuple[
+        int | None,
+        str | None,
+        str | None,
+        str | None,
+        int | None,
+        "DiffDisk | None",
+        _ManagedSettings | None,
+    ]
+
 _NULL = b"null"
 _ABSENT = msgspec.Raw(_NULL)
 """A missing part. Parts that are equal for most VMs are decoded only when needed."""
@@ -209,8 +220,11 @@ class Model(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     proximity_placement_group: msgspec.Raw = _ABSENT
 
 
-def document_of(model: Model) -> Document:
-    """The ARM ``properties`` of a VM that a template can set. The result is shared: do not change it."""
+def document_and_image_version(model: Model) -> tuple[Document, str | None]:
+    """The ARM ``properties`` of a VM that a template can set, and the exact version of its image.
+
+    The document is shared: do not change it. The version is ``exactVersion``, or else the one that was requested.
+    """
     storage, system = model.storage_profile or _NO_STORAGE, model.os_profile or _NO_SYSTEM
     linux = system.linux_configuration or _NO_LINUX
     windows = system.windows_configuration or _NO_WINDOWS
@@ -224,7 +238,7 @@ def document_of(model: Model) -> Document:
         model.capacity_reservation,
         model.proximity_placement_group,
     )
-    return _document(
+    return _document_and_image_version(
         _SEPARATOR.join(raw_parts),
         (
             system.admin_username,
@@ -233,17 +247,11 @@ def document_of(model: Model) -> Document:
             windows.time_zone,
             model.license_type,
         ),
-        None if storage.os_disk is None else _without_id(storage.os_disk),
-        tuple(map(_without_id, storage.data_disks)) if storage.data_disks else (),
+        None if storage.os_disk is None else _settings(storage.os_disk),
+        tuple(map(_settings, storage.data_disks)) if storage.data_disks else (),
     )
 
 
-def image_version_of(model: Model) -> str | None:
-    """The exact version of a VM's image: ``exactVersion``, or else the version that was requested."""
-    return _image_version(bytes((model.storage_profile or _NO_STORAGE).image_reference))
-
-
-@lru_cache(maxsize=256)
 def _image_version(raw: bytes) -> str | None:
     try:
         reference = msgspec.json.decode(raw, type=dict[str, str | None])
@@ -268,45 +276,49 @@ _SHAPES: tuple[type[msgspec.Struct], ...] = (
 )
 
 
-def _without_id(disk: Disk) -> Disk:
-    """The disk without its id, which differs for each VM."""
+def _settings(disk: Disk) -> _DiskSettings:
+    """The fields of a disk without its id, which differs for each VM. Tuples are built and compared faster than a ``Disk``."""
     managed = disk.managed_disk
-    if managed is None:
-        return disk
-    return Disk(
+    return (
         disk.lun,
         disk.create_option,
         disk.caching,
         disk.delete_option,
         disk.disk_size_gb,
         disk.diff_disk_settings,
-        ManagedDisk(
-            None,
-            managed.storage_account_type,
-            managed.disk_encryption_set,
-            managed.security_profile,
-        ),
+        None
+        if managed is None
+        else (managed.storage_account_type, managed.disk_encryption_set, managed.security_profile),
     )
 
 
+def _disk(settings: _DiskSettings) -> Json:
+    managed = None if settings[6] is None else ManagedDisk(None, *settings[6])
+    disk: Json = msgspec.to_builtins(Disk(*settings[:6], managed))
+    return disk
+
+
 @lru_cache(maxsize=256)
-def _document(
+def _document_and_image_version(
     raw_parts: bytes,
     plain: tuple[str | bool | None, ...],
-    os_disk: Disk | None,
-    data_disks: tuple[Disk, ...],
-) -> Document:
+    os_disk: _DiskSettings | None,
+    data_disks: tuple[_DiskSettings, ...],
+) -> tuple[Document, str | None]:
     raw = raw_parts.split(_SEPARATOR)
     parts = [_part(one, shape) for one, shape in zip(raw, _SHAPES, strict=True)]
     image, for_linux, for_windows, security, diagnostics, events, reservation, proximity = parts
     admin, no_password, updates, time_zone, license_type = plain
-    disks: list[Json] = [msgspec.to_builtins(disk) for disk in data_disks]
-    storage = _present(imageReference=image, osDisk=msgspec.to_builtins(os_disk), dataDisks=disks)
+    storage = _present(
+        imageReference=image,
+        osDisk=None if os_disk is None else _disk(os_disk),
+        dataDisks=[_disk(one) for one in data_disks],
+    )
     linux = _present(disablePasswordAuthentication=no_password, patchSettings=for_linux)
     windows = _present(
         enableAutomaticUpdates=updates, timeZone=time_zone, patchSettings=for_windows
     )
-    return _present(
+    document = _present(
         storageProfile=storage,
         osProfile=_present(
             adminUsername=admin, linuxConfiguration=linux, windowsConfiguration=windows
@@ -318,6 +330,7 @@ def _document(
         capacityReservation=reservation,
         proximityPlacementGroup=proximity,
     )
+    return document, _image_version(raw[0])
 
 
 def _part(raw: bytes, shape: type[msgspec.Struct]) -> Json:
