@@ -25,6 +25,7 @@ from providers.azure.resources import (
 )
 from providers.azure.slot_resources import SlotResources
 from providers.azure.summary.group_lists import GroupLists
+from providers.azure.summary.scale_set_lists import ScaleSetLists
 from providers.azure.summary.shared_reads import SharedReads
 from providers.azure.writing import Writer
 from providers.base import (
@@ -91,6 +92,7 @@ class AzureProvider(AzureCompanions):
         self._deletions = DeletionResults()
         self._network = NetworkCache()
         self._group_lists = GroupLists()
+        self._set_lists = ScaleSetLists()
         self._locks: SharedReads[tuple[Lock, ...] | None] = SharedReads()
         self._catalogs: SharedReads[Catalog] = SharedReads()
 
@@ -103,7 +105,7 @@ class AzureProvider(AzureCompanions):
         """Read the scale set, its instances and locks, and with ``leftovers`` also orphaned resources.
 
         ``observed_at`` is the time before the first request, so nothing in the snapshot is older, but for the locks of a
-        list while many fleets share them.
+        list while many fleets share them, and its scale set with the option ``lists_scale_sets``.
         """
         connection = self._connection()
         reader = Reader(connection, ref)
@@ -112,7 +114,8 @@ class AzureProvider(AzureCompanions):
             self._start_reading_sizes(ref)
         else:
             names = await self._deletions.without_deleted(connection, ref, names)
-        vms, (group, locks) = await _read_all(reader, names, self._locks)
+        lists = self._set_lists if names is None and self._options.lists_scale_sets else None
+        vms, (group, locks) = await _read_all(reader, names, self._locks, lists)
         known = ScaleSetSnapshot(observed_at, group, (), locks, complete=names is None)
         found = await self._with_instances(reader, known, vms)
         if leftovers is None:
@@ -148,7 +151,7 @@ class AzureProvider(AzureCompanions):
         instances = _with_failed_deletions(instances_of(vms, reasons), undeleted)
         locks = known.locks
         if locks is not None:
-            owned = (one for found in instances for one in found.owned_resources)
+            owned = [one for found in instances for one in found.owned_resources]
             locks += tuple(one for one in await reader.locks_elsewhere(owned) if one not in locks)
         pages = reader.list_requests if known.complete else None
         return replace(known, instances=instances, locks=locks, list_requests=pages)
@@ -321,7 +324,7 @@ class AzureProvider(AzureCompanions):
 
     async def close(self) -> None:
         """Close the connection and the credential."""
-        for shared in (self._group_lists, self._locks, self._catalogs):
+        for shared in (self._group_lists, self._set_lists, self._locks, self._catalogs):
             await shared.close()
         connection, self._open = self._open, None
         await self._sizes.stop_reading()
@@ -346,14 +349,18 @@ def _with_failed_deletions(
 
 
 async def _read_all(
-    reader: Reader, names: Sequence[str] | None, shared: SharedReads[tuple[Lock, ...] | None]
+    reader: Reader,
+    names: Sequence[str] | None,
+    shared: SharedReads[tuple[Lock, ...] | None],
+    lists: ScaleSetLists | None,
 ) -> tuple[tuple[Vm, ...], tuple[ScaleSet | None, tuple[Lock, ...] | None]]:
     """Instances, scale set and locks, read at the same time. Waits for all of them before it raises an error."""
     members = reader.instances() if names is None else reader.named(names)
     # Deletions rely on reads by name, so these always get the present locks.
     key, clock = reader.ref.resource_group_id.lower(), reader.connection.clock
     read_locks = shared.read(key, clock, reader.locks) if names is None else reader.locks()
-    answers = await asyncio.gather(members, reader.scale_set(), read_locks, return_exceptions=True)
+    scale_set = lists.scale_set(reader) if lists else reader.scale_set()
+    answers = await asyncio.gather(members, scale_set, read_locks, return_exceptions=True)
     vms, group, locks = answers
     if isinstance(vms, BaseException):
         raise vms

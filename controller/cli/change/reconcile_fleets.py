@@ -160,7 +160,7 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
     lease = request.leasing.settings(request.source, "reconcile")
     if request.dry_run:
         with open_provider(
-            request.source, read_only=True, lease=lease, fleets=fleets
+            request.source, read_only=True, lease=lease, fleets=fleets, is_dry_run=True
         ) as composition:
             reports = composition.run(
                 reconcile_once(

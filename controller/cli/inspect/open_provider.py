@@ -34,7 +34,7 @@ FAILURE_CODES = {Verdict.UNREACHABLE: Exit.UNREACHABLE, Verdict.THROTTLED: Exit.
 
 
 @contextmanager
-def open_provider(
+def open_provider(  # noqa: PLR0913 -- optional parameters are keywords
     source: ProviderOptions,
     *,
     read_only: bool = False,
@@ -43,13 +43,14 @@ def open_provider(
     lease: LeaseSettings | None = None,
     hooks: bool = False,
     fleets: Sequence[Fleet] = (),
+    is_dry_run: bool = False,
 ) -> Iterator[Composition]:
     """Open the provider for the duration of a ``with`` block. Raises ``CommandError``.
 
     ``read_only``: requests that would change something in Azure are not sent. ``mutation_seconds``: the timeout of a
     change. ``speed``: the clock of a simulated region runs on its own, this many times as fast as the wall clock.
     ``lease`` says where templates are stored, for a command with such options. ``hooks``: passes may call hooks.
-    With ``fleets``, the VM sizes in the state directory may be used.
+    With ``fleets``, the VM sizes in the state directory may be used. ``is_dry_run``: see ``Settings``.
     """
     if not source.provider:
         raise CommandError(
@@ -70,6 +71,7 @@ def open_provider(
         speed=speed,
         state_directory=lease.state_directory,
         fleets=tuple(fleets),
+        is_dry_run=is_dry_run,
     )
     with composed(settings) as composition:
         defined = configured_hooks() if hooks else None

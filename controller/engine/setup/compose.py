@@ -49,7 +49,8 @@ class Settings:
     ``environment``. ``arm_ca`` signed its certificate. ``environment`` has the usual variables of
     Azure tools. ``read_only`` refuses changes before they are sent. ``mutation_seconds`` is the
     time limit of a change under a lease, if there is one. ``state_directory`` may have the VM sizes of earlier commands,
-    which are used only if they offer all sizes of ``fleets``; never without fleets.
+    which are used only if they offer all sizes of ``fleets``; never without fleets. ``is_dry_run``: nothing acts on
+    what is read, so many fleets may share a list of their scale sets.
     """
 
     provider: str = SIMULATED
@@ -65,6 +66,7 @@ class Settings:
     mutation_seconds: float | None = None
     state_directory: Path | None = None
     fleets: tuple[Fleet, ...] = ()
+    is_dry_run: bool = False
 
 
 def _no_problem() -> None:
@@ -155,6 +157,7 @@ def _azure(settings: Settings) -> Composition:
         # Waiting for a rate limit may take only a part of the time limit of a change.
         max_wait=MAX_WAIT_SECONDS if limit is None else min(MAX_WAIT_SECONDS, limit / 4),
         early_sizes=True,
+        lists_scale_sets=settings.read_only and settings.is_dry_run,
     )
     endpoint = _endpoint(settings)
     provider = AzureProvider(endpoint, options, stored_sizes=_stored_sizes(settings, endpoint))

@@ -27,8 +27,10 @@ from providers.azure.http.policies import (
     ChangeCorrelation,
     EmulatorToken,
     HostPin,
+    InOrder,
     RateLimit,
     ReadOnly,
+    RequestId,
 )
 from providers.azure.http.proxies import proxies_for
 from providers.azure.http.rate_limits import MAX_WAIT_SECONDS
@@ -78,6 +80,7 @@ class ConnectionOptions:
         max_wait: Maximum number of seconds that a call waits for rate limits.
         suggested_wait: Gets the ``Retry-After`` headers of accepted changes.
         early_sizes: Whether the VM sizes are read at the same time as a list of VMs, because a pass needs both.
+        lists_scale_sets: Whether many fleets may share a list of their scale sets. Only for a dry run: it may be outdated.
     """
 
     rates: Rates
@@ -87,6 +90,7 @@ class ConnectionOptions:
     max_wait: float = MAX_WAIT_SECONDS
     suggested_wait: SuggestedWait = field(default_factory=SuggestedWait)
     early_sizes: bool = False
+    lists_scale_sets: bool = False
 
 
 class Transports(Protocol):
@@ -229,16 +233,20 @@ class Connection:
             headers.add_header("x-ms-correlation-request-id", options.correlation)
         guard = [ReadOnly()] if options.read_only else []
         return [
-            HostPin(self._endpoint.url),
-            *guard,
-            policies.RequestIdPolicy(),
-            headers,
-            ChangeCorrelation(),
-            options.suggested_wait,
-            policies.UserAgentPolicy(base_user_agent=USER_AGENT),
+            InOrder(
+                HostPin(self._endpoint.url),
+                *guard,
+                RequestId(),
+                headers,
+                ChangeCorrelation(),
+                options.suggested_wait,
+                policies.UserAgentPolicy(base_user_agent=USER_AGENT),
+            ),
             self._authentication(),
-            policies.CustomHookPolicy(),
-            policies.ProxyPolicy(proxies=proxies_for(self._endpoint.url)),
+            InOrder(
+                policies.CustomHookPolicy(),
+                policies.ProxyPolicy(proxies=proxies_for(self._endpoint.url)),
+            ),
             RateLimit(options.rates, options.clock, max_wait=options.max_wait),
         ]
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
+from uuid import uuid4
 
 from azure.core.pipeline.policies import AsyncHTTPPolicy, SansIOHTTPPolicy
 from azure.core.rest import AsyncHttpResponse, HttpRequest
@@ -43,6 +44,35 @@ _READING_POST = re.compile(
     re.IGNORECASE,
 )
 _ARM_LIMITS = "subscription-"
+
+
+class InOrder(SansIOHTTPPolicy[HttpRequest, AsyncHttpResponse]):
+    """Several policies that never wait, as one. The SDK would start three coroutines for each of them."""
+
+    def __init__(self, *policies: SansIOHTTPPolicy[Any, Any]) -> None:
+        self._policies = policies
+
+    def on_request(self, request: PipelineRequest[HttpRequest]) -> None:
+        """Pass the request to each policy, the first one first."""
+        for policy in self._policies:
+            policy.on_request(request)
+
+    def on_response(
+        self,
+        request: PipelineRequest[HttpRequest],
+        response: PipelineResponse[HttpRequest, AsyncHttpResponse],
+    ) -> None:
+        """Pass the response to each policy, the last one first."""
+        for policy in reversed(self._policies):
+            policy.on_response(request, response)
+
+
+class RequestId(SansIOHTTPPolicy[HttpRequest, AsyncHttpResponse]):
+    """Gives each request a random id. The SDK's is slower to make, and contains the MAC address of this machine."""
+
+    def on_request(self, request: PipelineRequest[HttpRequest]) -> None:
+        """Add the header."""
+        request.http_request.headers["x-ms-client-request-id"] = str(uuid4())
 
 
 class ChangeCorrelation(SansIOHTTPPolicy[HttpRequest, AsyncHttpResponse]):

@@ -39,6 +39,7 @@ _PUT_SET = _compute("CreateVMScaleSet", 375, 125)
 _ACT_ON_SET = _compute("VMScaleSetActions", 1500, 500)
 _DELETE_SET = _compute("DeleteVMScaleSet", 525, 175)
 _GET_SET = _compute("GetVMScaleSet", 2400, 800)
+_LIST_SETS = _compute("HighCostGetVMScaleSet", 1080, 360)
 _GET_SET_VM = _compute("GetVMScaleSetVM", 6000, 2000)
 _GET_USAGE = _compute("GetSubscriptionInfo", 360, 120)
 _BATCH = _compute("VMScaleSetBatchedVMRequests", 6000, 2000)
@@ -70,6 +71,7 @@ _COMPUTE: tuple[tuple[str, re.Pattern[str], Limit], ...] = tuple(
         ("DELETE", r"virtualmachinescalesets/[^/]+", _DELETE_SET),
         ("POST", r"virtualmachinescalesets/[^/]+/delete", _BATCH),
         ("PATCH", r"virtualmachinescalesets/[^/]+", _ACT_ON_SET),
+        ("GET", r"virtualmachinescalesets", _LIST_SETS),
         ("GET", r"virtualmachinescalesets/[^/]+", _GET_SET),
         ("GET", r"virtualmachinescalesets/[^/]+/virtualmachines/[^/]+", _GET_SET_VM),
     )
