@@ -359,7 +359,7 @@ async def _read_all(
     # Deletions rely on reads by name, so these always get the present locks.
     key, clock = reader.ref.resource_group_id.lower(), reader.connection.clock
     read_locks = shared.read(key, clock, reader.locks) if names is None else reader.locks()
-    scale_set = lists.scale_set(reader) if lists else reader.scale_set()
+    scale_set = lists.scale_set(reader, clock) if lists else reader.scale_set()
     answers = await asyncio.gather(members, scale_set, read_locks, return_exceptions=True)
     vms, group, locks = answers
     if isinstance(vms, BaseException):

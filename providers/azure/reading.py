@@ -30,7 +30,7 @@ from providers.errors import Forbidden, NotFound, Throttled, Transient
 from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.rate_limits import Clock
@@ -69,6 +69,15 @@ class _ScaleSetVm(msgspec.Struct, frozen=True):
     properties: _ScaleSetVmProperties = _ScaleSetVmProperties()
 
 
+class _SetRow(ScaleSetBody, frozen=True, gc=False):
+    name: str = ""
+
+
+class _SetPage(msgspec.Struct, frozen=True, rename="camel"):
+    value: list[_SetRow]
+    next_link: str | None = None
+
+
 class _LockProperties(msgspec.Struct, frozen=True):
     level: str = ""
 
@@ -98,6 +107,15 @@ class Reader:
         except NotFound:
             return None
         return scale_set_of(decode(answer.body, ScaleSetBody), answer.headers.get("etag", ""))
+
+    async def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet], None]:
+        """Yield the pages of the scale sets in the resource group, by name in lower case. They may be outdated."""
+        path = f"{self.ref.resource_group_id}/providers/Microsoft.Compute/virtualMachineScaleSets"
+        request, name = (path, {"api-version": COMPUTE_API}), "the list of scale sets"
+        async for page in read_pages(
+            self.connection, request, _SetPage, region=self.ref.location, name=name
+        ):
+            yield {row.name.lower(): scale_set_of(row) for row in page.value}
 
     async def instances(self) -> tuple[Vm, ...]:
         """All instances with their instance views. Raises ``Transient`` if the list is incomplete."""

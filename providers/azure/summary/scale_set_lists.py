@@ -10,19 +10,17 @@ import asyncio
 from collections import deque
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
-import msgspec
-
-from providers.azure.documents.views import ScaleSetBody, scale_set_of
-from providers.azure.paging import read_pages
-from providers.azure.reading import COMPUTE_API
 from providers.azure.summary.shared_reads import SHARED_SECONDS
+from providers.base import ProvisioningState
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from providers.azure.reading import Reader
-    from providers.base import ScaleSet
+    from collections.abc import AsyncGenerator, Mapping
+
+    from providers.azure.http.rate_limits import Clock
+    from providers.base import ScaleSet, ScaleSetRef
 
 MIN_CALLS = 20
 """A group is listed if this many of its scale sets were asked for within ``SHARED_SECONDS``."""
@@ -31,13 +29,18 @@ CALLS_PER_PAGE = 4
 """It takes at least this many for each page of its last list, so that a list saves requests."""
 
 
-class _Row(ScaleSetBody, frozen=True, gc=False):
-    name: str = ""
+class SetReader(Protocol):
+    """Reads the scale set ``ref``, and the others of its resource group."""
 
+    ref: ScaleSetRef
 
-class _Page(msgspec.Struct, frozen=True, rename="camel"):
-    value: list[_Row]
-    next_link: str | None = None
+    async def scale_set(self) -> ScaleSet | None:
+        """Read it by name."""
+        ...
+
+    def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet], None]:
+        """Yield the pages of the list, by name in lower case."""
+        ...
 
 
 @dataclass(slots=True)
@@ -45,7 +48,7 @@ class _Group:
     """``task`` stays set after a list that has failed or was too slow, so that no other is started."""
 
     calls: deque[float] = field(default_factory=deque)
-    rows: dict[str, _Row] = field(default_factory=dict)
+    rows: dict[str, ScaleSet] = field(default_factory=dict)
     valid_until: float = float("-inf")
     pages: int = 0
     task: asyncio.Task[None] | None = None
@@ -66,16 +69,16 @@ class ScaleSetLists:
     def __init__(self) -> None:
         self._groups: dict[str, _Group] = {}
 
-    async def scale_set(self, reader: Reader) -> ScaleSet | None:
+    async def scale_set(self, reader: SetReader, clock: Clock) -> ScaleSet | None:
         """Return the reader's scale set, as it was at most ``SHARED_SECONDS`` ago; None if it does not exist."""
-        now = reader.connection.clock.elapsed
+        now = clock.elapsed
         group = self._groups.setdefault(reader.ref.resource_group_id.lower(), _Group())
         group.note_call(now)
         if now <= group.valid_until:
             if row := group.rows.get(reader.ref.name.lower()):
-                return scale_set_of(row)
+                return row
         elif group.is_worth_listing:
-            group.task = asyncio.create_task(_list(reader, group))
+            group.task = asyncio.create_task(_list(reader, clock, group))
         return await reader.scale_set()
 
     async def close(self) -> None:
@@ -86,25 +89,19 @@ class ScaleSetLists:
             await asyncio.wait(running)
 
 
-async def _list(reader: Reader, group: _Group) -> None:
-    connection, ref = reader.connection, reader.ref
-    valid_until = connection.clock.elapsed + SHARED_SECONDS
-    path = f"{ref.resource_group_id}/providers/Microsoft.Compute/virtualMachineScaleSets"
-    request = path, {"api-version": COMPUTE_API}
-    reading = read_pages(
-        connection, request, _Page, region=ref.location, name="the list of scale sets"
-    )
-    pages: list[list[_Row]] = []
+async def _list(reader: SetReader, clock: Clock, group: _Group) -> None:
+    valid_until = clock.elapsed + SHARED_SECONDS
+    pages: list[Mapping[str, ScaleSet]] = []
     with suppress(ProviderError):
-        async with aclosing(reading):
+        async with aclosing(reader.scale_sets_of_group()) as reading:
             async for page in reading:
-                if connection.clock.elapsed > valid_until:
+                if clock.elapsed > valid_until:
                     return
-                pages.append(list(page.value))
-        group.rows = {row.name.lower(): row for page in pages for row in page if _is_settled(row)}
+                pages.append(page)
+        group.rows = {name: row for page in pages for name, row in page.items() if _is_settled(row)}
         group.valid_until, group.pages, group.task = valid_until, len(pages), None
 
 
-def _is_settled(row: _Row) -> bool:
+def _is_settled(row: ScaleSet) -> bool:
     """Whether a row has all that a read by name shows, and no change is in progress."""
-    return bool(row.etag) and row.properties.provisioning_state == "Succeeded"
+    return bool(row.etag) and row.provisioning_state is ProvisioningState.SUCCEEDED
