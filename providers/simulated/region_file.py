@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from providers.documents import without_gc
 from providers.encodings import MAX_DOCUMENT_BYTES, read_limited
 from providers.private_files import make_private_directory, open_lock, write_private
 from providers.simulated.model.clock import VirtualClock
@@ -25,6 +26,7 @@ from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.region_changes import ChangeLog, replay
 from providers.simulated.world.world import World
+from providers.validation.compiled import from_json
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -99,7 +101,8 @@ def decode(text: str, where: object = "<text>") -> SimulatedRegion:
         )
         raise RegionFileError(what, where, remedy)
     try:
-        return _region(document, changes)
+        with without_gc():
+            return _region(document, changes)
     except (ValueError, LookupError, TypeError) as error:
         first = str(error).splitlines()[0]
         raise RegionFileError(f"the file is damaged ({first})", where, remedy) from error
@@ -134,9 +137,18 @@ class _Lines:
         while position < self.end:
             stop = self.text.index("\n", position)
             yield instance_converter().from_json(
-                json.loads(self.text[position:stop].removesuffix(","))
+                _parse_line(self.text[position:stop].removesuffix(","))
             )
             position = stop + 1
+
+
+def _parse_line(line: str) -> object:
+    """As ``json.loads``, with one object for equal short texts of all lines. That halves the memory of a region."""
+    try:
+        return from_json(line)
+    except (ValueError, TypeError):
+        # It refuses some texts that Python writes, such as half of a surrogate pair.
+        return json.loads(line)
 
 
 @contextmanager

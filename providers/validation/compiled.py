@@ -10,7 +10,13 @@ from importlib.util import find_spec, module_from_spec
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-__all__ = ["PydanticCustomError", "SchemaSerializer", "SchemaValidator", "ValidationError"]
+__all__ = [
+    "PydanticCustomError",
+    "SchemaSerializer",
+    "SchemaValidator",
+    "ValidationError",
+    "from_json",
+]
 
 _PACKAGE = "pydantic_core"
 _COMPILED = "pydantic_core._pydantic_core"
@@ -34,6 +40,7 @@ if TYPE_CHECKING:
         SchemaSerializer,
         SchemaValidator,
         ValidationError,
+        from_json,
     )
 else:
     _core = _load()
@@ -41,3 +48,4 @@ else:
     SchemaSerializer = _core.SchemaSerializer
     SchemaValidator = _core.SchemaValidator
     ValidationError = _core.ValidationError
+    from_json = _core.from_json

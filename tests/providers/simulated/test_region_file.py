@@ -249,3 +249,15 @@ def test_failed_save_keeps_old_file(tmp_path: Path) -> None:
         with pytest.raises(RegionFileError, match="free disk space or make the directory writable"):
             file.save(a_region(instances=2))
     assert path.read_text(encoding="utf-8") == before
+
+
+@pytest.mark.parametrize("value", ["\N{SNOWMAN}", "\ud800", 2**70, 1.0, 0.1, float("inf"), True])
+def test_file_keeps_all_values(value: object) -> None:
+    """The values in the document of a VM are loaded unchanged, also those that the faster parser refuses."""
+    region = a_region()
+    region.create(REF, a_request("web-000001"))
+    (record,) = region.world.vms
+    region.world.vms.put(replace(record, document={"value": "here"}))
+    text = encode(region).replace('"here"', json.dumps(value))
+    (loaded,) = decode(text).world.vms
+    assert repr(loaded.document["value"]) == repr(value)
