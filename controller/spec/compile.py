@@ -12,7 +12,7 @@ from posixpath import normpath
 from typing import TYPE_CHECKING, cast
 
 from controller.spec.diagnostics.diagnostic import sort_diagnostics
-from controller.spec.drafts import validate_file
+from controller.spec.drafts import validate_file, validate_files
 from controller.spec.duplicates import check_duplicates
 from controller.spec.resolve import Origin, resolve
 from controller.spec.yaml.source import FileRefusedError, to_diagnostic
@@ -163,9 +163,12 @@ def _compile(
 ) -> SpecSet:
     drafts: list[Draft] = []
     diagnostics: list[Diagnostic] = []
-    validate = validate_file if cache is None else cache.drafts
-    for source in files:
-        found, file_diagnostics = validate(source, read_file)
+    results = (
+        validate_files(files, read_file)
+        if cache is None
+        else [cache.drafts(source, read_file) for source in files]
+    )
+    for found, file_diagnostics in results:
         drafts += found
         diagnostics += file_diagnostics
     if cache is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from controller.spec.diagnostics.codes import Code
 from controller.spec.diagnostics.diagnostic import Severity
@@ -27,7 +27,7 @@ from controller.spec.yaml.unfinished import may_be_template, name_cause
 from providers.base import ScaleSetRef
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from controller.spec.diagnostics.diagnostic import Diagnostic
     from controller.spec.model.fleet import FleetDocument
@@ -40,6 +40,9 @@ if TYPE_CHECKING:
 DEFAULTS: Path = ("spec", "defaults")
 NAME: Path = ("metadata", "name")
 SCALE_SET: Path = ("spec", "azure", "scaleSet")
+
+FILES_AT_ONCE = 16
+"""With more, the nodes of large files that are not specs would take much memory."""
 
 _NO_DOCUMENT = Problem(
     Code.EMPTY_DOCUMENT,
@@ -85,10 +88,32 @@ class Draft:
         return self.model is not None and errors == {Code.FLEET_NAME_TWICE}
 
 
-def validate_file(
-    source: SourceFile, read: ReadFile | None
-) -> tuple[list[Draft], list[Diagnostic]]:
+FileResult: TypeAlias = "tuple[list[Draft], list[Diagnostic]]"
+
+
+@dataclass(slots=True)
+class _Parsed:
+    source: SourceFile
+    text: str
+    composed: Composed
+
+
+def validate_file(source: SourceFile, read: ReadFile | None) -> FileResult:
     """Return a draft for each document of a file that is a fleet or may be one, and diagnostics of the file itself."""
+    return validate_files([source], read)[0]
+
+
+def validate_files(sources: Sequence[SourceFile], read: ReadFile | None) -> list[FileResult]:
+    """Validate each file. Parsing several first is faster, because the code of one step stays in the processor's cache."""
+    results: list[FileResult] = []
+    for start in range(0, len(sources), FILES_AT_ONCE):
+        parsed = [_parse(source) for source in sources[start : start + FILES_AT_ONCE]]
+        results += [_validate(one, read) if isinstance(one, _Parsed) else one for one in parsed]
+    return results
+
+
+def _parse(source: SourceFile) -> _Parsed | FileResult:
+    """Parse a file, or return the result for one that has no text."""
     found = stand_in(source.path, source.content)
     if found is not None:
         problem = Problem(Code.STAND_IN, f"the file is {found.what}", help=found.remedy)
@@ -97,8 +122,12 @@ def validate_file(
     if isinstance(text, Problem):
         shown = source.content.decode("utf-8", "replace").removeprefix("\ufeff")
         return _unreadable(source, [text], SpecLines(split_lines(shown)))
+    return _Parsed(source, text, compose(text))
+
+
+def _validate(parsed: _Parsed, read: ReadFile | None) -> FileResult:
+    source, text, composed = parsed.source, parsed.text, parsed.composed
     lines = SpecLines(split_lines(text))
-    composed = compose(text)
     ignored = ignored_file(source.path, text, composed)
     if ignored is not None:
         return [], [to_diagnostic(problem, source.path, lines) for problem in ignored]
@@ -130,9 +159,7 @@ def _drafts(
     return drafts
 
 
-def _unreadable(
-    source: SourceFile, problems: list[Problem], lines: SpecLines
-) -> tuple[list[Draft], list[Diagnostic]]:
+def _unreadable(source: SourceFile, problems: list[Problem], lines: SpecLines) -> FileResult:
     draft = Draft(source.path, lines, 1, None, None, None)
     return [draft], [to_diagnostic(problem, source.path, lines) for problem in problems]
 

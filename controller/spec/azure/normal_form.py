@@ -73,11 +73,13 @@ def normal_form(value: Json, key: str = "") -> Json:
     if isinstance(value, (list, tuple)):
         rows = [normal_form(one) for one in value]
         return sorted(rows, key=_rank) if key in _UNORDERED else rows
-    if key == SETTINGS or not isinstance(value, Mapping):
+    if key == SETTINGS or not isinstance(value, (dict, Mapping)):
         return value
     found = {name: normal_form(one, name) for name, one in value.items()}
     if "typeHandlerVersion" in found:
         found = _extension(found)
+    if _DEFAULTS.keys().isdisjoint(found):
+        return found
     return {name: one for name, one in found.items() if one not in _DEFAULTS.get(name, ())}
 
 

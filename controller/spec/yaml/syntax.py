@@ -106,7 +106,10 @@ def _span(event: yaml.Event) -> Span:
         return Span(1, 1, 2)
     line, column = start.line + 1, start.column + 1
     past = end.column + 1
-    return Span(line, column, past if past > column and end.line < line else column + 1)
+    # As ``Span(...)``, without a call of its constructor for each key and value.
+    return tuple.__new__(
+        Span, (line, column, past if past > column and end.line < line else column + 1)
+    )
 
 
 class _Composer:
