@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 from itertools import product
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 import pytest
@@ -15,13 +19,15 @@ from controller.cli.terminal.screen import Screen
 from controller.core.later_steps import is_complete, later_steps, with_later_steps
 from controller.core.model.observed import Memory, Observed, UnavailableOffering
 from controller.core.model.phase import Answer, Phase, classify, is_normal, serves
-from controller.core.plan import plan
+from controller.core.model.topology import read_topology
+from controller.core.plan import observe_context, plan
+from controller.core.report.plan_hash import plan_hash
 from controller.core.report.status import compute_status
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView
 from controller.spec.values import Placement, Rebalance, ScaleIn, SizeChoice, Spot, Update
 from providers.base import Extension, Health, PowerState, ProvisioningState
-from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_fleet, a_pool, an_instance
+from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_fleet, a_member, a_pool, an_instance
 from tests.harness.call_counts import count_calls
 
 if TYPE_CHECKING:
@@ -118,6 +124,56 @@ def test_shared_reasons_fit_each_fleet() -> None:
         )
         assert len(shared) == 6 - existing
         assert shared == single
+
+
+@pytest.mark.parametrize(
+    "placement", [Placement(zones=("1", "2")), Placement(fault_domains=3), Placement()]
+)
+def test_vms_counted_by_domain(placement: Placement) -> None:
+    """Counting all VMs at once gives the domains of the single VMs, also where these are unknown."""
+    places = product(("1", "2", "2", None), (0, 1, None))
+    members = [a_member(1, zone, fault_domain=inner) for zone, inner in places]
+    topology = read_topology(a_fleet(placement=placement), None)
+    assert topology.count(members) == Counter(map(topology.domain_of, members))
+
+
+@pytest.mark.parametrize("is_probing", [False, True])
+def test_hash_is_that_of_one_document(is_probing: bool) -> None:
+    """The hash, whose text is joined from shared parts, is that of one JSON document with the facts of each VM."""
+    extensions = (Extension("b", ProvisioningState.FAILED), Extension("A"))
+    members = (
+        a_member(1),
+        a_member(2, extensions=()),
+        a_member(3, None, fault_domain=1, extensions=extensions),
+        a_member(4, owned=False, name='not "ours" \N{SNOWMAN}'),
+    )
+    refusal = UnavailableOffering("1", D2S, None, NOW, "ZonalAllocationFailed")
+    memory = Memory(half_open=(refusal,) * is_probing)
+    context = observe_context(a_fleet(), replace(NOTHING, members=members), memory, NOW)
+    facts = [
+        [
+            *attrgetter("name", "zone", "fault_domain", "size", "priority")(one.instance),
+            *attrgetter("provisioning_state", "power_state", "health")(one.instance),
+            one.instance.extensions and ["a|None", "b|Failed"],
+            one.owned,
+            one.fingerprint,
+            getattr(context.blockers.by_name.get(one.name), "reason", None),
+        ]
+        for one in context.observed.members
+    ]
+    document = {
+        "set": context.fleet.ref.id.lower(),
+        "spec": context.fleet.spec_digest,
+        "exists": False,
+        "serials": [4, 4],
+        "locks": [],
+        "members": facts,
+        "scarcity": [],
+        "steps": [],
+        **({"probing": [f"1|{D2S}|None|False"]} if is_probing else {}),
+    }
+    text = json.dumps(document, sort_keys=True, separators=(",", ":"))
+    assert plan_hash(context, ()) == f"sha256:{hashlib.sha256(text.encode()).hexdigest()}"
 
 
 def calls_of_dry_run(replicas: int, existing: int) -> int:

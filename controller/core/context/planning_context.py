@@ -238,7 +238,7 @@ class PlanningContext:
 
     def domains(self, members: Iterable[Member]) -> Counter[str]:
         """Count VMs by domain."""
-        return Counter(map(self.topology.domain_of, members))
+        return self.topology.count(members)
 
 
 def once_per_context(

@@ -24,7 +24,7 @@ _WAY = "undo the edit, or first scale the fleet to 0 with the earlier spec"
 def refusal(context: PlanningContext) -> Blocked | None:
     """Return why the spec does not fit the slots of the VMs; None if it does. A fleet can always be deleted."""
     fleet, members = context.fleet, (*context.by_phase.staying, *context.by_phase.failed)
-    has_slots = fleet.identity or any(tags.SLOT in one.instance.tags for one in members)
+    has_slots = fleet.identity or [one for one in members if tags.SLOT in one.instance.tags]
     if fleet.absent or not has_slots:
         return None
     problems = (

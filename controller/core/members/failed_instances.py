@@ -146,7 +146,7 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
     While there are too many VMs, the holds have to stay: the scale-in must delete the replacements.
     """
     staying, ref = context.by_phase.staying, context.fleet.ref
-    held = [one for one in staying if _has_our_hold(one)]
+    held = [one for one in staying if one.hold and _has_our_hold(one)]
     if not held:
         return
     present = Counter(context.pools[one.name].name for one in staying)

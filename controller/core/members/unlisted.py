@@ -133,7 +133,7 @@ def remember(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     )
     return replace(
         memory,
-        members=tuple(member.name for member in (*observed.managed, *unclaimed)),
+        members=tuple([member.name for member in (*observed.managed, *unclaimed)]),
         created=seen_names(fleet, observed, memory.created),
         answered_creates=tuple(name for name in answered if window.is_open(name)),
         all_known_below=window.serials.floor if complete else None,

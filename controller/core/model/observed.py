@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from controller.core.model.phase import is_normal
 from controller.core.model.tags import (
@@ -17,7 +17,7 @@ from controller.core.model.tags import (
 from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from datetime import datetime, timedelta
 
     from controller.core.autoscale.samples import Series
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from providers.migration.interface import OldSet
     from providers.slots.resources import SlotResource
 
+
+_Result = TypeVar("_Result")
 
 MAX_SERIAL = 99_999_999
 """Eight digits: enough for 270 years if a fleet replaces a thousand VMs a day."""
@@ -79,8 +81,8 @@ class Member:
     """Whether it runs, serves and shows no failure."""
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "name", self.instance.name)
-        object.__setattr__(self, "is_normal", is_normal(self.instance))
+        _set_name(self, self.instance.name)
+        _set_is_normal(self, is_normal(self.instance))
 
     @property
     def adopted(self) -> bool:
@@ -88,6 +90,10 @@ class Member:
         found = self.instance.tags
         has_no_origin = self.fingerprint is None and SERIAL not in found
         return self.owned and (ADOPTED in found or has_no_origin)
+
+
+# Twice as fast as ``object.__setattr__``.
+_set_name, _set_is_normal = vars(Member)["name"].__set__, vars(Member)["is_normal"].__set__
 
 
 @dataclass(frozen=True, slots=True)
@@ -371,6 +377,13 @@ class Observed:
     results: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this observation. A changed copy starts without results."""
 
+    def cached(self, key: str, compute: Callable[[], _Result]) -> _Result:
+        """Compute a result that depends only on this observation once. Callers must not change it."""
+        if key not in self.results:
+            self.results[key] = compute()
+        result: _Result = self.results[key]
+        return result
+
     @property
     def owned(self) -> tuple[Member, ...]:
         """The managed VMs without the warm pool and those in quarantine, in the order of ``members``."""
@@ -394,15 +407,14 @@ class Observed:
     @property
     def managed(self) -> tuple[Member, ...]:
         """All managed VMs, in the order of ``members``."""
-        found: tuple[Member, ...] | None = self.results.get("managed")
-        if found is None:
-            found = self.results["managed"] = tuple([one for one in self.members if one.owned])
-        return found
+        return self.cached("managed", lambda: tuple([one for one in self.members if one.owned]))
 
     @property
-    def abnormal(self) -> list[Member]:
+    def abnormal(self) -> tuple[Member, ...]:
         """Those of ``owned`` that do not certainly serve, or show a failure."""
-        return [member for member in self.owned if not member.is_normal]
+        return self.cached(
+            "abnormal", lambda: tuple([one for one in self.owned if not one.is_normal])
+        )
 
     @property
     def warm(self) -> tuple[Member, ...]:

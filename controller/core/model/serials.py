@@ -83,7 +83,9 @@ def member_name(fleet: str, serial: int) -> str:
     return f"{fleet}-{str(serial).zfill(6)}"
 
 
-@lru_cache(maxsize=16384)  # each plan asks several times for each VM
+@lru_cache(
+    maxsize=2048
+)  # each plan asks several times for each VM; a larger cache is slower for many fleets
 def serial_of(name: str) -> int | None:
     """Return the serial number in a VM name, or None if the name has another format."""
     _, hyphen, digits = name.rpartition("-")
@@ -211,10 +213,17 @@ def _current_serials(fleet: Fleet, observed: Observed) -> Serials:
         return _none_open(next_serial(member.name for member in observed.members))
     if serials.floor < serials.next:
         return serials
+    # The usual case.
+    if observed.cached("highest serial", lambda: _highest_serial(observed)) < serials.next:
+        return serials
     prefix = f"{fleet.vm_prefix}-".lower()
     higher = [one.name for one in observed.managed if (serial_of(one.name) or 0) >= serials.next]
     named = [name for name in higher if name.lower().startswith(prefix)]
     return _none_open(max(serials.next, next_serial(named)))
+
+
+def _highest_serial(observed: Observed) -> int:
+    return max([serial_of(one.name) or 0 for one in observed.managed], default=0)
 
 
 def _none_open(following: int) -> Serials:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections import Counter
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING
@@ -44,6 +45,15 @@ class Topology:
             return EVERYWHERE
         found = member.instance.zone if self.kind == ZONE else _fault_domain(member)
         return "?" if found is None else found
+
+    def count(self, members: Iterable[Member]) -> Counter[str]:
+        """Count VMs by domain."""
+        if self.kind == ZONE:
+            # As ``domain_of``, without a call for each VM.
+            return Counter(
+                ["?" if (zone := one.instance.zone) is None else zone for one in members]
+            )
+        return Counter(map(self.domain_of, members))
 
     def inner_of(self, member: Member) -> str:
         """Return the fault domain of a VM inside its zone. Empty if VMs are spread over one level only."""

@@ -21,8 +21,9 @@ if TYPE_CHECKING:
 
     from controller.core.companion_values.state import CompanionStep
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member, UnavailableOffering
+    from controller.core.model.observed import UnavailableOffering
     from controller.core.model.steps import Step
+    from providers.base import Extension
 
 _LEFT_OUT = frozenset({"why", "runner_up", "request", "next_vm", "is_temporary"})
 _OPTIONAL = frozenset({"version", "image_version", "slot", "attached", "subnet", "substitute_for"})
@@ -44,15 +45,17 @@ def plan_hash(
         "locks": None
         if observed.locks is None
         else sorted(f"{lock.level}|{lock.scope.lower()}" for lock in observed.locks),
-        "members": [_facts(context, member) for member in observed.members],
         "scarcity": sorted(_refusal(one) for one in context.memory.unavailable),
     }
     if companions:
         facts["companions"] = [repr(one.change) for one in companions]
     if context.memory.half_open:
         facts["probing"] = sorted(_refusal(one) for one in context.memory.half_open)
-    # "steps" is the last of the sorted keys.
-    text = f'{_json(facts)[:-1]},"steps":[{",".join(_texts(steps))}]}}'
+    # One JSON object with sorted keys. Its two long lists are joined from texts that most entries share.
+    before = _json({key: value for key, value in facts.items() if key < "members"})[:-1]
+    after = _json({key: value for key, value in facts.items() if key > "members"})[1:-1]
+    members, listed = ",".join(_member_texts(context)), ",".join(_texts(steps))
+    text = f'{before},"members":[{members}],{after},"steps":[{listed}]}}'
     return "sha256:" + hashlib.sha256(text.encode()).hexdigest()
 
 
@@ -108,20 +111,32 @@ def _fields_of(kind: type) -> tuple[Callable[[Step], tuple[object, ...]], tuple[
     return values_of, tuple(name not in _OPTIONAL for name in names)
 
 
-def _facts(context: PlanningContext, member: Member) -> list[object]:
-    found = member.instance
-    blocker = context.blockers.by_name.get(member.name)
-    return [
-        member.name,
-        found.zone,
-        found.fault_domain,
-        found.size,
-        found.priority,
-        found.provisioning_state,
-        found.power_state,
-        found.health,
-        found.extensions and sorted(f"{one.name.lower()}|{one.state}" for one in found.extensions),
-        member.owned,
-        member.fingerprint,
-        blocker.reason if blocker else None,
-    ]
+def _member_texts(context: PlanningContext) -> list[str]:
+    """Return the facts about each VM as JSON."""
+    blockers, texts = context.blockers.by_name, []
+    for member in context.observed.members:
+        found, blocker = member.instance, blockers.get(member.name)
+        facts = _of_member(
+            found.zone,
+            found.fault_domain,
+            found.size,
+            found.priority,
+            found.provisioning_state,
+            found.power_state,
+            found.health,
+            found.extensions and tuple(sorted(map(_extension, found.extensions))),
+            member.owned,
+            member.fingerprint,
+            blocker.reason if blocker else None,
+        )
+        texts.append(f"[{encode_basestring_ascii(member.name)},{facts}")
+    return texts
+
+
+@lru_cache(maxsize=256)  # most VMs differ only in their names
+def _of_member(*after_name: object) -> str:
+    return _json(after_name)[1:]
+
+
+def _extension(one: Extension) -> str:
+    return f"{one.name.lower()}|{one.state}"

@@ -6,7 +6,6 @@ in different fault domains. VMs of different pools cannot replace each other, so
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING
@@ -41,7 +40,7 @@ def compute_sla(fleet: Fleet, observed: Observed, running: Running) -> Sla:
     """Return Azure's SLA for the ``running`` VMs of a fleet. ``fleet`` has the placement of the existing scale set."""
     topology = read_topology(fleet, observed.catalog)
     present = running.certain
-    loss = max(Counter(map(topology.domain_of, present)).values(), default=0)
+    loss = max(topology.count(present).values(), default=0)
     if topology.kind == REGION:
         words = "SLA unknown: with max spreading Azure does not report where the VMs are"
         return Sla(None, words, loss)

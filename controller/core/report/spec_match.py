@@ -93,18 +93,14 @@ class Mismatch:
 class Running:
     """The VMs that certainly serve, and those of which it is unknown because Azure shows no power state.
 
-    ``pools`` has the pool of each managed VM by its name. VMs of a removed pool have none.
+    ``pools`` has the pool of each managed VM by its name. VMs of a removed pool have none. ``by_pool`` counts the VMs of
+    both kinds by pool: those of one pool cannot replace those of another.
     """
 
     certain: tuple[Member, ...]
     without_power_state: tuple[Member, ...]
     pools: Mapping[str, Pool]
-
-    @property
-    def by_pool(self) -> Counter[str]:
-        """The number of both by pool. VMs of one pool cannot replace those of another."""
-        members = (*self.certain, *self.without_power_state)
-        return Counter([self.pools[one.name].name for one in members if one.name in self.pools])
+    by_pool: Counter[str]
 
 
 def running_vms(fleet: Fleet, observed: Observed) -> Running:
@@ -128,18 +124,21 @@ def running_vms(fleet: Fleet, observed: Observed) -> Running:
             classify(member.instance, now) is Phase.RUNNING
         ):
             without_power_state.append(member)
-    return Running(tuple(certain), tuple(without_power_state), pools)
+    both = (*certain, *without_power_state)
+    by_pool = Counter([pools[one.name].name for one in both if one.name in pools])
+    return Running(tuple(certain), tuple(without_power_state), pools, by_pool)
 
 
-def find_mismatches(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[Mismatch, ...]:
+def find_mismatches(
+    fleet: Fleet, observed: Observed, plan: Plan, running: Running
+) -> tuple[Mismatch, ...]:
     """Return why a fleet does not match its spec, the most important reason first; empty if it matches.
 
-    A released fleet always matches.
+    A released fleet always matches. ``running`` are the VMs that ``running_vms`` finds for the counts in force.
     """
     if is_released(fleet):
         return ()
     existing = with_counts(as_it_exists(fleet, observed.scale_set), observed)
-    running = running_vms(existing, observed)
     found = (
         *_rolled_back(plan),
         *_migration(plan),
@@ -367,7 +366,8 @@ def _outdated(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch
         set(plan.rolling),
         {one.pool for one in plan.rollouts if one.is_rolled_back},
     )
-    rolling.update(one.name for one in observed.owned if (one.pool or "") in rolled_back)
+    if rolled_back:
+        rolling.update(one.name for one in observed.owned if (one.pool or "") in rolled_back)
     older = [one.instance for one in plan.drift if one.instance not in rolling]
     if older:
         verb = "differs" if len(older) == 1 else "differ"

@@ -187,9 +187,9 @@ class Status:
 
 def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
     """Compute the status of a fleet from the observation and the plan of one pass."""
-    mismatches = find_mismatches(fleet, observed, plan)
-    fleet = with_counts(as_it_exists(fleet, observed.scale_set), observed)
+    written, fleet = fleet, with_counts(as_it_exists(fleet, observed.scale_set), observed)
     running = running_vms(fleet, observed)
+    mismatches = find_mismatches(written, observed, plan, running)
     stalled, unavailable = _stalled(fleet, plan, mismatches), plan.companions.unavailable
     return Status(
         fleet=fleet.title,

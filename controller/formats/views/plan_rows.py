@@ -205,13 +205,14 @@ def rows_of(view: PlanView) -> tuple[Row, ...]:
 
 def later_rows(view: PlanView) -> tuple[Row, ...]:
     """Return one row for each creation and deletion of later passes, and for each VM that they change in place."""
-    seen = view.observed_fleet
+    changed = _changed_later(view.plan)
+    seen = view.observed_fleet if changed else None
     known = {one.name: one.instance for one in seen.observed.members} if seen else {}
     changes = (
         _vm_row(
             one.instance, known.get(one.instance), one.reason, f"{action_words(one)}: {one.why}"
         )
-        for one in _changed_later(view.plan)
+        for one in changed
     )
     return (*_rows_of(view, view.plan.later), *changes)
 
@@ -250,7 +251,9 @@ def _changed(plan: Plan) -> set[str]:
     )
 
 
-def _rows_of(view: PlanView, steps: Iterable[Step]) -> tuple[Row, ...]:
+def _rows_of(view: PlanView, steps: Sequence[Step]) -> tuple[Row, ...]:
+    if not steps:
+        return ()
     observed_fleet = view.observed_fleet
     known = {m.name: m.instance for m in observed_fleet.observed.members} if observed_fleet else {}
     return tuple([row for step in steps for row in _rows(step, known)])
