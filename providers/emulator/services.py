@@ -24,6 +24,7 @@ from providers.emulator.disks.documents import release
 from providers.emulator.guests import boot_logs, preparation, run_commands
 from providers.emulator.http import async_answers
 from providers.emulator.http.emulator import Emulator, Services
+from providers.emulator.http.routes import Router
 from providers.emulator.identities import (
     directory,
     managed,
@@ -115,7 +116,7 @@ def _network(emulator: Emulator) -> Network:
 
 
 SERVICES = Services(
-    ROUTES, _network, lambda emulator: RunningDeployments(emulator, answer), release
+    Router(ROUTES), _network, lambda emulator: RunningDeployments(emulator, answer), release
 )
 
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Protocol
 from providers.documents import mapping_in
 from providers.emulator.http.document_store import DocumentStore
 from providers.emulator.http.operations import Operations
-from providers.emulator.http.routes import Router
 from providers.emulator.http.throttle import Throttle
 from providers.simulated.model.locks import covers
 from providers.simulated.model.rng import SeededRng
@@ -18,7 +17,7 @@ from providers.simulated.model.rng import SeededRng
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from providers.emulator.http.routes import Route
+    from providers.emulator.http.routes import Router
     from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
     from providers.simulated.region import SimulatedRegion
     from providers.simulated.world.world import World
@@ -72,7 +71,7 @@ class Deployments(Protocol):
 class Services:
     """The services of an emulator. Created in ``providers.emulator.services``, so that none is imported here."""
 
-    routes: tuple[Route, ...]
+    router: Router
     network: Callable[[Emulator], Network]
     deployments: Callable[[Emulator], Deployments]
     release_disks: Callable[[Emulator, InstanceRecord], None]
@@ -121,10 +120,10 @@ class Emulator:
         """The deployments that were started by this process."""
         return self._services.deployments(self)
 
-    @cached_property
+    @property
     def router(self) -> Router:
         """The router for all routes."""
-        return Router(self._services.routes)
+        return self._services.router
 
     def was_deleted_recently(self, resource_id: str, within: float) -> bool:
         """Whether a VM or scale set with this id was deleted at most this many seconds ago."""

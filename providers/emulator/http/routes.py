@@ -6,8 +6,7 @@ ARM, case is ignored and double slashes count as one.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
 from providers.emulator.http.errors import ArmError
@@ -22,6 +21,8 @@ if TYPE_CHECKING:
     Handler: TypeAlias = Callable[[Emulator, Request], Reply]
 
 _SCOPE = "{+scope}"
+_ANY = "/"
+"""Stands for a ``{name}`` in the tree. No segment has this text."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,22 +43,33 @@ class Route:
     anonymous: bool = False
 
 
+@dataclass(slots=True)
+class _Node:
+    """A node in a tree of patterns: what can follow a segment, and the routes that end with it, with their numbers."""
+
+    following: dict[str, _Node] = field(default_factory=dict)
+    routes: list[tuple[int, tuple[str, ...], Route]] = field(default_factory=list)
+
+
 class Router:
     """Finds the route of a request."""
 
     def __init__(self, routes: Iterable[Route]) -> None:
-        self._plain: defaultdict[int, list[tuple[tuple[str, ...], Route]]] = defaultdict(list)
+        self._plain = _Node()
         self._scoped: list[tuple[tuple[str, ...], Route]] = []
         self.routes = tuple(routes)
         self.namespaces: set[str] = set()
-        for route in self.routes:
+        for number, route in enumerate(self.routes):
             parts = segments(route.pattern)
             self.namespaces |= {part.lower() for part in parts if part.startswith("Microsoft.")}
             pattern = tuple(part if part.startswith("{") else part.lower() for part in parts)
             if parts[0] == _SCOPE:
                 self._scoped.append((pattern[1:], route))
-            else:
-                self._plain[len(parts)].append((pattern, route))
+                continue
+            node = self._plain
+            for part in pattern:
+                node = node.following.setdefault(_ANY if part.startswith("{") else part, _Node())
+            node.routes.append((number, pattern, route))
 
     def find(self, method: str, path: str) -> tuple[Route, dict[str, str]] | None:
         """The route and the named parts of the path; None if no route has this path.
@@ -65,12 +77,16 @@ class Router:
         Raises ``ArmError`` (405) if the path exists only for other methods.
         """
         parts = segments(path)
-        lowered = segments(path.lower())
-        found = [
-            (route, _named(pattern, parts))
-            for pattern, route in self._plain[len(parts)]
-            if _matches(pattern, lowered)
-        ]
+        nodes = [self._plain]
+        for part in segments(path.lower()):
+            nodes = [
+                node.following[key]
+                for node in nodes
+                for key in (part, _ANY)
+                if key in node.following
+            ]
+        matching = sorted(one for node in nodes for one in node.routes)
+        found = [(route, _named(pattern, parts)) for _, pattern, route in matching]
         found = found or list(self._found_in_scope(parts))
         for route, params in found:
             if route.method == method:

@@ -6,7 +6,9 @@ Azure: the first four addresses of a subnet and the last one are reserved. Publi
 
 from __future__ import annotations
 
+from functools import lru_cache
 from ipaddress import ip_network
+from itertools import filterfalse
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
 
 _RESERVED = 4
+_BLOCK = 64
 _USUAL = "10.0.0.0/16"
 _PUBLIC = "198.18.0.0/15"
 _PUBLIC_IPV6 = "2001:db8:1::/64"
@@ -163,8 +166,15 @@ def _assigned(
 
 
 def _free(prefix: IPv4Network | IPv6Network, taken: set[object]) -> Iterator[str]:
-    addresses = (str(prefix[number]) for number in range(_RESERVED, prefix.num_addresses - 1))
-    return (address for address in addresses if address not in taken)
+    last = prefix.num_addresses - 1
+    for first in range(_RESERVED, last, _BLOCK):
+        yield from filterfalse(taken.__contains__, _texts(prefix, first, min(first + _BLOCK, last)))
+
+
+@lru_cache(maxsize=256)
+def _texts(prefix: IPv4Network | IPv6Network, first: int, end: int) -> tuple[str, ...]:
+    """Some addresses of a range. Without the cache, each new VM would format those of all earlier ones."""
+    return tuple(str(prefix[number]) for number in range(first, end))
 
 
 def _release(emulator: Emulator, key: str, holder: str) -> None:
