@@ -17,12 +17,12 @@ async def _record_afterwards(
     self: Any, change: Change, call_next: Callable[[], Awaitable[Any]]
 ) -> Any:
     found = await call_next()
-    await self._record_intent(
+    async with self._recorded(
         recorded_provider._call_name(change),
         self._reasons(change),
         recorded_provider._request_document(change),
-    )
-    return found
+    ):
+        return found
 
 
 def _save_in_place(self: Any, accepted: Any, texts: Any) -> None:

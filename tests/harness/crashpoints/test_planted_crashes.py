@@ -48,6 +48,7 @@ def test_planted_bug_is_found(name: str) -> None:
         error = first_error()
     print(error)
     assert SHOWS[name] in error, BUGS[name].description
+    assert "Traceback" not in error, "the planted code no longer fits the controller"
 
 
 def test_story_has_no_errors_without_bugs() -> None:
