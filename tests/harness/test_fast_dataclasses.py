@@ -51,8 +51,34 @@ def test_frozen_class_behaves_as_before(is_fast: bool) -> None:
         cls()
 
 
+@pytest.mark.parametrize("is_fast", [False, True])
+def test_fields_without_arguments_start_anew(is_fast: bool) -> None:
+    """A field that the constructor does not take gets its default or computed value, also in a changed copy."""
+
+    @dataclass(frozen=True, slots=True)
+    class Fleet:
+        count: int
+        twice: int = field(init=False)
+        level: int = field(default=7, init=False)
+        results: list[str] = field(default_factory=list, init=False)
+
+        def __post_init__(self) -> None:
+            object.__setattr__(self, "twice", 2 * self.count)
+
+    standard, change = Fleet.__init__, replace if is_fast else dataclasses.replace
+    if is_fast:
+        speed_up_constructor(Fleet)
+    assert (Fleet.__init__ is not standard) == is_fast
+    fleet = Fleet(1)
+    fleet.results.append("x")
+    assert dataclasses.astuple(fleet) == (1, 2, 7, ["x"])
+    assert dataclasses.astuple(change(fleet, count=2)) == (2, 4, 7, [])
+    with pytest.raises((TypeError, ValueError), match="twice"):
+        change(fleet, twice=1)
+
+
 def test_unusual_classes_are_not_changed() -> None:
-    """A class keeps its constructor if that is its own, or takes more or less than its fields."""
+    """A class keeps its constructor if that is its own, or takes more than its fields."""
 
     @dataclass(frozen=True, slots=True)
     class Base:
@@ -72,13 +98,7 @@ def test_unusual_classes_are_not_changed() -> None:
         size: str = ""
         extra: InitVar[int] = 0
 
-    @dataclass(frozen=True, slots=True)
-    class Less:
-        count: int
-        zone: str = ""
-        hidden: int = field(default=0, init=False)
-
-    for cls in (Base, More, Less):
+    for cls in (Base, More):
         before = cls.__init__
         speed_up_constructor(cls)
         assert cls.__init__ is before
