@@ -45,10 +45,10 @@ demo: $(RUNTIME_STAMP) ## create and scale fleets in a simulated region; needs n
 	@$(BIN)/evenkeel demo
 
 browser: ## install Chromium for the tests of the status page, if possible (Debian, as root)
-	@command -v chromium chromium-browser >/dev/null \
+	@command -v chromium-headless-shell chromium chromium-browser >/dev/null \
 	  || if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	       echo "installing chromium ..."; \
-	       apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium >/dev/null; \
+	       apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium-headless-shell >/dev/null; \
 	     else echo "Chromium is not installed: the tests of the status page are skipped" >&2; fi
 
 prometheus: $(RUNTIME_STAMP) ## unpack Prometheus and promtool into .venv, for the tests of alerts and panels

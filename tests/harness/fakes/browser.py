@@ -1,6 +1,6 @@
 """Chromium and a status page server on loopback, for browser tests.
 
-Chromium is that of the machine (Debian: ``apt-get install chromium``); axe-core comes with a package from PyPI.
+Chromium is that of the machine (Debian: ``apt-get install chromium-headless-shell``); axe-core comes with a package from PyPI.
 Without Chromium these tests are skipped, or fail if ``EVENKEEL_REQUIRE_ALL`` is set.
 """
 
@@ -32,7 +32,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
+_PROGRAMS = ("chromium-headless-shell", "chromium", "chromium-browser")
+"""The first has the same engine, but opens pages with less work."""
+CHROMIUM = next(filter(None, map(shutil.which, _PROGRAMS)), None)
 QUIET = (
     "--no-sandbox",
     "--disable-gpu",
