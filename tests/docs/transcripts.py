@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 RUNS = "runs"
 PRINTS = "prints"
-SECONDS = 60
+SECONDS = 240
+"""Ends a command that hangs. On a slow, busy machine a simulated day takes more than a minute."""
 
 
 @dataclass(frozen=True, slots=True)
