@@ -14,6 +14,8 @@ import pytest
 
 from tests.harness.distribution import SLOW_SECONDS, Cost, distribute
 from tests.harness.fast_dataclasses import speed_up_dataclasses
+from tests.harness.library_caches import remember_protocol_members, share_compiled_templates
+from tests.harness.preloaded_program import share_with_workers
 from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
@@ -32,6 +34,13 @@ def pytest_sessionstart() -> None:
     if "PYTEST_XDIST_WORKER" in os.environ:
         gc.disable()
         signal.signal(signal.SIGINT, partial(signal.default_int_handler))
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(config: pytest.Config) -> None:
+    """Import the program once for the slow tests of all workers."""
+    if config.option.markexpr != "not slow":
+        share_with_workers()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -53,10 +62,22 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
         return (yield)
 
 
+@pytest.hookimpl(wrapper=True, specname="pytest_collection_modifyitems")
+def pytest_read_constants_once(config: pytest.Config) -> Generator[None, object, object]:
+    """In a new checkout, let one worker parse all modules for hypothesis while the others wait for its cache."""
+    with config.inipath.open("rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        if not (config.rootpath / ".hypothesis" / "constants").exists():
+            return (yield)
+    return (yield)
+
+
 def pytest_collection_finish() -> None:
-    """Speed up dataclasses, and collect garbage less often. Modules and tests live until the end."""
+    """Speed up dataclasses and libraries, and collect garbage less often. Modules and tests live until the end."""
     if "PYTEST_XDIST_WORKER" in os.environ and not THOROUGH:
         speed_up_dataclasses()
+        share_compiled_templates()
+        remember_protocol_members()
     gc.freeze()
     gc.set_threshold(50_000, 20, 20)
     gc.enable()

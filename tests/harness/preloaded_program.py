@@ -24,6 +24,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from tests.harness.fast_dataclasses import speed_up_dataclasses
 from tests.harness.source_files import ROOT
 from tests.harness.thorough import THOROUGH
 
@@ -32,12 +33,19 @@ if TYPE_CHECKING:
 
 IMPORTED = (
     "controller.cli.apply_config",
+    "controller.cli.change.audit_recording",
     "controller.cli.change.reconcile_fleets",
     "controller.cli.change.run_daemon",
+    "controller.cli.change.saved_plans",
+    "controller.cli.change.scale_set_tags",
     "controller.cli.inspect.print_items",
     "controller.cli.inspect.removed_specs",
     "controller.cli.inspect.wait_for_fleets",
+    "controller.cli.loading.deferred_dataclasses",
+    "controller.cli.loading.deferred_patterns",
+    "controller.cli.loading.own_modules",
     "controller.cli.output.progress",
+    "controller.cli.simulation.run_rollout",
     "controller.cli.simulation.run_simulation",
     "controller.core.companions.backup",
     "controller.core.replace.floor",
@@ -55,12 +63,15 @@ IMPORTED = (
     "providers.emulator.certificate",
     "providers.emulator.deployments.handlers",
     "providers.emulator.server",
+    "providers.emulator.services",
     "providers.simulated.provider",
     "providers.simulated.real_time_provider",
     "providers.simulated.region_file",
     "providers.simulated.scenario_file",
+    "pydantic.dataclasses",
 )
 INSTALLED = Path(sys.executable).parent
+_SHARED = "PYTEST_PRELOADED_PROGRAM"
 
 CLIENT = """#!{python} -IS
 import _signal, _socket, marshal, posix, sys  # os, json, signal and socket would take four times as long
@@ -92,15 +103,28 @@ def program_directory() -> Path:
     """Return the directory of the command ``evenkeel`` for the tests of this process."""
     if THOROUGH:
         return INSTALLED
+    return Path(os.environ[_SHARED]) if _SHARED in os.environ else _start(wait=True)
+
+
+def share_with_workers() -> None:
+    """Start one process for all workers of this run. It imports the program while they collect tests."""
+    if not THOROUGH:
+        os.environ[_SHARED] = str(_start(wait=False))
+
+
+def _start(*, wait: bool) -> Path:
     resources = contextlib.ExitStack()
     atexit.register(resources.close)
     folder = Path(resources.enter_context(tempfile.TemporaryDirectory()))
-    return resources.enter_context(preloaded_program(folder))
+    return resources.enter_context(preloaded_program(folder, wait=wait))
 
 
 @contextlib.contextmanager
-def preloaded_program(folder: Path) -> Iterator[Path]:
-    """Start the process, and return a directory for the search path that contains the command."""
+def preloaded_program(folder: Path, *, wait: bool = True) -> Iterator[Path]:
+    """Start the process, and return a directory for the search path that contains the command.
+
+    Without ``wait``, the first commands wait until the program is imported.
+    """
     address, program = folder / "socket", INSTALLED / "evenkeel"
     command = folder / "bin" / "evenkeel"
     command.parent.mkdir()
@@ -111,15 +135,21 @@ def preloaded_program(folder: Path) -> Iterator[Path]:
         encoding="utf-8",
     )
     command.chmod(0o755)
-    with subprocess.Popen(  # noqa: S603 -- this module
-        [sys.executable, "-m", "tests.harness.preloaded_program", str(address)],
-        cwd=ROOT,
-        env=os.environ | {"LC_ALL": "C.UTF-8"},
-        stdout=subprocess.PIPE,
-    ) as server:
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(str(address))
+        listener.listen(64)
+        server = subprocess.Popen(  # noqa: S603 -- this module
+            [sys.executable, "-m", "tests.harness.preloaded_program", str(listener.fileno())],
+            cwd=ROOT,
+            env=os.environ | {"LC_ALL": "C.UTF-8"},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            pass_fds=[listener.fileno()],
+        )
+    with server:
         try:
             assert server.stdout is not None
-            assert server.stdout.readline() == b"ready\n"
+            assert not wait or server.stdout.readline() == b"ready\n"
             yield command.parent
         finally:
             server.terminate()
@@ -146,18 +176,17 @@ def preload() -> None:
     for name in cli.list_commands(context):
         cli.get_command(context, name)
     compile_specs([SourceFile("web.yaml", (ROOT / "specs" / "web.yaml").read_bytes())])
+    speed_up_dataclasses()
 
 
-def serve(address: str) -> None:
+def serve(listening: int) -> None:
     """Run each command that arrives in a fork of this process."""
     gc.disable()
     preload()
     gc.freeze()
     gc.enable()
     signal.signal(signal.SIGCHLD, _reap)
-    with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(address)
-        listener.listen(64)
+    with socket.socket(fileno=listening) as listener:
         print("ready", flush=True)
         while True:
             client, _ = listener.accept()
@@ -236,4 +265,4 @@ def _run() -> int:
 
 
 if __name__ == "__main__":
-    serve(sys.argv[1])
+    serve(int(sys.argv[1]))
