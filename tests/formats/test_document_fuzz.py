@@ -29,10 +29,17 @@ RICH = json_text(
     observation_document(NOW, {"web": observed(members_in({"1": 2, "2": 1}), catalog=a_catalog())})
 )
 SAVED = json_text(plan_document([plan(web(), observed(), Memory(), NOW)], {}))
+CHARACTERS = st.characters(exclude_categories=["Cs"])
+"""The default of ``st.text``, for which hypothesis would first encode a million characters."""
 JSON = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(max_size=5),
+    st.none()
+    | st.booleans()
+    | st.integers()
+    | st.floats(allow_nan=False)
+    | st.text(CHARACTERS, max_size=5),
     lambda inner: (
-        st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=5), inner, max_size=3)
+        st.lists(inner, max_size=3)
+        | st.dictionaries(st.text(CHARACTERS, max_size=5), inner, max_size=3)
     ),
     max_leaves=6,
 )
@@ -72,7 +79,10 @@ def test_any_value_in_a_plan(path: str, value: object) -> None:
 
 
 @settings(max_examples=200, deadline=None, database=None, derandomize=True)
-@given(text=st.text(max_size=40) | st.binary(max_size=40).map(lambda raw: raw.decode("latin-1")))
+@given(
+    text=st.text(CHARACTERS, max_size=40)
+    | st.binary(max_size=40).map(lambda raw: raw.decode("latin-1"))
+)
 def test_any_text(text: str) -> None:
     """Any text that is not a document is rejected with an error."""
     with pytest.raises(DocumentError):

@@ -15,22 +15,22 @@ _ADDITIONS = 1_000_000
 def at_most(seconds: float, of: object = "it") -> Iterator[None]:
     """Fail if the block takes more than this CPU time on the reference machine.
 
-    The speed of this machine is measured before and after the block, because other processes may slow it down.
+    The speed of this machine is measured briefly before the block, and after a slow one, because other processes may slow it down.
     """
-    before = _slowness()
+    before = _slowness(_ADDITIONS // 10)
     began = time.process_time()
     yield
     took = time.process_time() - began
     bound = seconds * max(1.0, before)
     if took >= bound:
-        bound = max(bound, seconds * _slowness())
+        bound = max(bound, seconds * _slowness(_ADDITIONS))
     assert took < bound, f"{of} took {took:.2f} s of CPU, at most {bound:.2f} s are allowed here"
 
 
-def _slowness() -> float:
+def _slowness(additions: int) -> float:
     """Return how many times slower this machine currently is than the reference."""
     began = time.process_time()
     total = 0
-    for number in range(_ADDITIONS):
+    for number in range(additions):
         total += number
-    return (time.process_time() - began) / _REFERENCE_SECONDS
+    return (time.process_time() - began) / _REFERENCE_SECONDS * _ADDITIONS / additions

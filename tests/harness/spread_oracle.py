@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
+from operator import itemgetter
 
 from providers.base import Priority
 
@@ -30,10 +31,11 @@ def ways(
 
 def squares(counts: Mapping[Place, int], parts: Sequence[int], domains: Sequence[str]) -> int:
     """Return the sum of squares of the VMs in eligible domains, grouped by these parts of their place."""
-    found: dict[Place, int] = {}
+    found: dict[object, int] = {}
+    key_of = itemgetter(*parts)
     for place, number in counts.items():
         if place[1] in domains:
-            key = tuple(place[part] for part in parts)
+            key = key_of(place)
             found[key] = found.get(key, 0) + number
     return sum(number * number for number in found.values())
 

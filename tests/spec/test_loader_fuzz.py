@@ -23,14 +23,17 @@ FRAGMENTS = st.sampled_from(
         *("🎉", "@"),
     ]
 )
+CHARACTERS = st.characters(exclude_categories=["Cs"])
+"""The default of ``st.text``, for which hypothesis would first encode a million characters."""
 JSON = st.recursive(
     st.none()
     | st.booleans()
     | st.integers(-9, 9)
     | st.floats(allow_nan=False)
-    | st.text(max_size=8),
+    | st.text(CHARACTERS, max_size=8),
     lambda inner: (
-        st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=8), inner, max_size=3)
+        st.lists(inner, max_size=3)
+        | st.dictionaries(st.text(CHARACTERS, max_size=8), inner, max_size=3)
     ),
     max_leaves=12,
 )

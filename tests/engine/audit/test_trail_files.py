@@ -188,6 +188,9 @@ def test_missing_end_stops_the_trail(tmp_path: Path) -> None:
         problem = trail.problem()
         trail.close()
         assert "its end is missing" in problem, cut
+        # Each start lists the directory, which would grow by a file for each cut.
+        for torn in tmp_path.glob("*.torn-*"):
+            torn.unlink()
 
 
 @pytest.mark.parametrize("cut", [-1, -40, -300])

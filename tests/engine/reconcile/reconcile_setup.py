@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from copy import deepcopy
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.core.model.observed import Memory
@@ -76,6 +78,18 @@ def converged_provider(fleet: Fleet, *faults: CallFault, **scenario: Any) -> Sim
     provider.region.world.scenario = with_faults
     provider.region.world.faults = type(provider.region.world.faults)(with_faults)
     return provider
+
+
+def converged_copy(
+    replicas: int, list_lag: float = 0.0, *, spot: Spot | None = None
+) -> SimulatedProvider:
+    """The same for ``web``, as a copy of a region that has converged once. Not for tests that plant a bug."""
+    return SimulatedProvider(deepcopy(_converged_region(replicas, list_lag, spot)))
+
+
+@cache
+def _converged_region(replicas: int, list_lag: float, spot: Spot | None) -> SimulatedRegion:
+    return converged_provider(web(replicas, spot=spot), list_lag=list_lag).region
 
 
 async def all_passes(

@@ -13,7 +13,7 @@ import pytest
 from controller.engine.reconcile.converge import EndReason
 from controller.engine.reconcile.outcome import Verb
 from controller.engine.reconcile.reconciler import run_pass
-from controller.spec.values import DeletionMode
+from controller.spec.values import DeletionMode, Spot
 from providers.simulated.model.scenario import CreationFault, CreationOutcome
 from providers.simulated.provider import SimulatedProvider
 from tests.engine.reconcile.altered_provider import TurnTakingProvider
@@ -21,7 +21,7 @@ from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
     a_provider,
     all_passes,
-    converged_provider,
+    converged_copy,
     half_spot,
     names,
     one_pass,
@@ -87,9 +87,7 @@ def test_crash_at_each_change(before: int, after: int, when: When, lag: float) -
     died = True
     while died:
         at += 1
-        start = (
-            converged_provider(web(before), list_lag=lag) if before else a_provider(list_lag=lag)
-        )
+        start = converged_copy(before, lag) if before else a_provider(list_lag=lag)
         provider, watch = watched_provider(start)
         died = run_until_crash(web(after), provider, at, when)
         check_aftermath(web(after), provider)
@@ -107,7 +105,7 @@ def test_crash_between_single_deletions(when: When, lag: float) -> None:
     """With ``deletion: Single`` a crash between two deletions deletes no other VM."""
     fleet = web(2, deletion=DeletionMode.SINGLE)
     for at in range(1, 5):
-        provider, watch = watched_provider(converged_provider(web(6), list_lag=lag))
+        provider, watch = watched_provider(converged_copy(6, lag))
         run_until_crash(fleet, provider, at, when)
         check_aftermath(fleet, provider)
         assert (watch.lowest, watch.highest, watch.reused) == (2, 6, set()), at
@@ -165,9 +163,7 @@ def test_two_crashes_in_a_row(
     ``make test`` tries every eleventh pair, with different pairs for lists that lag.
     """
     for one, two in one_in(11, PAIRS, int(lag > 0)):
-        start = (
-            converged_provider(web(before), list_lag=lag) if before else a_provider(list_lag=lag)
-        )
+        start = converged_copy(before, lag) if before else a_provider(list_lag=lag)
         provider, watch = watched_provider(start)
         run_until_crash(web(after), provider, one, first)
         run_until_crash(web(after), provider, two, second)
@@ -183,7 +179,7 @@ def test_two_crashes_in_a_row(
 def test_spec_changes_after_a_crash(when: When) -> None:
     """If the spec was edited after the crash, the new number is reached directly."""
     for at in range(1, 9):
-        provider, watch = watched_provider(converged_provider(half_spot(4), list_lag=LAG))
+        provider, watch = watched_provider(converged_copy(4, LAG, spot=Spot(0, 50)))
         run_until_crash(half_spot(8), provider, at, when)
         check_aftermath(half_spot(2), provider)
         assert watch.highest <= 8
@@ -197,7 +193,7 @@ def test_spec_changes_after_a_crash(when: When) -> None:
 )
 def test_two_controllers_at_once(before: int, after: int, lag: float, seed: int) -> None:
     """Two processes that change the fleet at the same time, in any order, do no harm."""
-    start = converged_provider(web(before), list_lag=lag) if before else a_provider(list_lag=lag)
+    start = converged_copy(before, lag) if before else a_provider(list_lag=lag)
     provider, watch = watched_provider(start)
     turns = Random(seed)
 

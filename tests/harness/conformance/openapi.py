@@ -55,6 +55,7 @@ class OpenApi:
     folder: Path
     _documents: dict[str, Any] = field(default_factory=dict)
     _definitions: dict[str, Any] = field(default_factory=dict)
+    _errors: dict[str, set[str]] = field(default_factory=dict)
 
     @cached_property
     def operations(self) -> list[Described]:
@@ -85,12 +86,11 @@ class OpenApi:
 
     def body_errors(self, described: Described, schema: Mapping[str, Any], body: Any) -> set[str]:
         """Return all errors of a body, each with its path."""
-        whole = {**self._schema(described.file, schema), "$defs": self._definitions}
-        return {
-            text
-            for error in Draft202012Validator(whole).iter_errors(body)
-            for text in _messages(error)
-        }
+        key = json.dumps([described.file, schema, body])
+        if key not in self._errors:
+            errors = Draft202012Validator(self._schema(described.file, schema)).iter_errors(body)
+            self._errors[key] = {text for error in errors for text in _messages(error)}
+        return set(self._errors[key])
 
     def examples(self, described: Described) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield the official examples of an operation, with their names."""
@@ -133,7 +133,8 @@ class OpenApi:
             if name not in self._definitions:
                 self._definitions[name] = {}
                 self._definitions[name].update(self._schema(target, self._pointed(file, raw)))
-            return {"$ref": f"#/$defs/{name}"}
+            # The schema itself, which can contain itself: jsonschema is slow in following references.
+            return self._definitions[name]
         made = {name: raw[name] for name in _KEPT if name in raw}
         if "enum" in raw and not raw.get("x-ms-enum", {}).get("modelAsString", False):
             made["enum"] = raw["enum"]

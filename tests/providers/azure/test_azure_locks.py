@@ -22,7 +22,7 @@ from controller.spec.values import DeletionMode
 from providers.base import LockLevel
 from providers.errors import Locked
 from providers.simulated.region import SimulatedRegion
-from tests.engine.reconcile.reconcile_setup import converged_provider, web
+from tests.engine.reconcile.reconcile_setup import converged_copy, web
 from tests.harness.builders import REF
 from tests.harness.crash import live_members
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -70,7 +70,7 @@ class ScaleIn:
     """A fleet of six running VMs whose spec now asks for three."""
 
     def __init__(self, mode: DeletionMode = DeletionMode.BATCH) -> None:
-        self.region: SimulatedRegion = converged_provider(web(6)).region
+        self.region: SimulatedRegion = converged_copy(6).region
         self.cloud = EmulatedCloud(self.region)
         self.fleet = web(3, deletion=mode)
         self.lock_reads = 0
