@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import asdict, dataclass, replace
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from providers.base import ProvisioningState
@@ -143,7 +144,7 @@ class Operations:
     def _forget(self) -> None:
         before = self._world.clock.elapsed - _KEPT_SECONDS
         # The oldest ones come first; usually only one is checked.
-        for name, operation in list(self._all.items())[:20]:
+        for name, operation in list(islice(self._all.items(), 20)):
             end = operation.ended if operation.ended is not None else operation.due
             if end is None or end > before:
                 break
