@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from datetime import timedelta
+from functools import lru_cache
+from typing import Any
 
 from hypothesis import strategies as st
 
@@ -57,18 +60,29 @@ TIMES = st.sampled_from([None, NOW - timedelta(days=2), NOW - timedelta(minutes=
 HOLDS = st.sampled_from(
     [None, Hold("ops", "backup"), Hold("ops", "", NOW), Hold("ops", "", NOW + timedelta(hours=1))]
 )
+RARE_HOLDS = st.sampled_from([None] * 8) | HOLDS
+
+
+def _any_of(values: Iterable[Any]) -> st.SearchStrategy[Any]:
+    """``st.sampled_from`` inside of a function. Building a strategy takes longer than drawing from it."""
+    return _sampled_from(*values)
+
+
+@lru_cache(maxsize=None, typed=True)
+def _sampled_from(*values: Any) -> st.SearchStrategy[Any]:
+    return st.sampled_from(values)
 
 
 @st.composite
 def placements(draw: st.DrawFn) -> Placement:
     """Zones, fault domains or max spreading, with or without exclusions, weights and caps."""
-    kind = draw(st.sampled_from(["zones", "zones", "faultDomains", "max"]))
+    kind = draw(_any_of(["zones", "zones", "faultDomains", "max"]))
     rules = {
         "max_skew": draw(st.integers(1, 3)),
-        "when_unsatisfiable": draw(st.sampled_from(WhenUnsatisfiable)),
-        "max_per_domain": draw(st.sampled_from([None, None, None, 0, 2, 5])),
-        "max_percent_per_domain": draw(st.sampled_from([None, None, None, 34, 50])),
-        "min_domains": draw(st.sampled_from([1, 1, 3])),
+        "when_unsatisfiable": draw(_any_of(WhenUnsatisfiable)),
+        "max_per_domain": draw(_any_of([None, None, None, 0, 2, 5])),
+        "max_percent_per_domain": draw(_any_of([None, None, None, 34, 50])),
+        "min_domains": draw(_any_of([1, 1, 3])),
     }
     if kind == "max":
         return Placement(fault_domains=1, **rules)
@@ -111,7 +125,7 @@ TOMBSTONES = st.sampled_from(
 @st.composite
 def fleets(draw: st.DrawFn, most: int = 9) -> Fleet:
     """A fleet with one or two pools and any combination of settings."""
-    names = draw(st.sampled_from([("",), ("",), ("linux", "windows")]))
+    names = draw(_any_of([("",), ("",), ("linux", "windows")]))
     sizes = (SizeChoice(D2S, 0), SizeChoice(D2AS, 1))
     pools = tuple(
         a_pool(
@@ -120,7 +134,7 @@ def fleets(draw: st.DrawFn, most: int = 9) -> Fleet:
             spot=draw(SPOTS),
             sizes=sizes[: draw(st.integers(1, 2))],
             template=draw(TEMPLATES),
-            size_allocation=draw(st.sampled_from(SizeAllocation)),
+            size_allocation=draw(_any_of(SizeAllocation)),
         )
         for name in names
     )
@@ -131,16 +145,16 @@ def fleets(draw: st.DrawFn, most: int = 9) -> Fleet:
         holds=draw(st.dictionaries(member_names, HOLDS.filter(bool), max_size=2)),
         adopt=tuple(draw(st.lists(member_names, max_size=2, unique_by=str.lower))),
         scale_in=ScaleIn(
-            draw(st.sampled_from(VictimOrder)),
-            draw(st.sampled_from(VictimAge)),
+            draw(_any_of(VictimOrder)),
+            draw(_any_of(VictimAge)),
             tuple(draw(st.lists(member_names, max_size=2, unique_by=str.lower))),
         ),
-        limits=Limits(draw(st.sampled_from([None, 0, 3])), draw(st.integers(1, 3))),
-        quorum=draw(st.sampled_from([None, None, None, Quorum()])),
+        limits=Limits(draw(_any_of([None, 0, 3])), draw(st.integers(1, 3))),
+        quorum=draw(_any_of([None, None, None, Quorum()])),
         suspensions=draw(SUSPENSIONS),
-        suspended=draw(st.sampled_from([False] * 9 + [True])),
-        absent=draw(st.sampled_from([False] * 4 + [True])),
-        deletion_policy=draw(st.sampled_from(DeletionPolicy)),
+        suspended=draw(_any_of([False] * 9 + [True])),
+        absent=draw(_any_of([False] * 4 + [True])),
+        deletion_policy=draw(_any_of(DeletionPolicy)),
     )
 
 
@@ -169,27 +183,27 @@ def members(draw: st.DrawFn, serial: int) -> Member:
     """A VM in any state, managed or not."""
     one = a_member(
         serial,
-        draw(st.sampled_from([*ZONES, *ZONES, None])),
-        owned=draw(st.sampled_from([True, True, True, False])),
-        fault_domain=draw(st.sampled_from([0, 1, 2, None])),
-        size=draw(st.sampled_from([D2S, D2AS, "Standard_F2s_v2"])),
-        priority=draw(st.sampled_from(Priority)),
+        draw(_any_of([*ZONES, *ZONES, None])),
+        owned=draw(_any_of([True, True, True, False])),
+        fault_domain=draw(_any_of([0, 1, 2, None])),
+        size=draw(_any_of([D2S, D2AS, "Standard_F2s_v2"])),
+        priority=draw(_any_of(Priority)),
         provisioning_state=draw(
-            st.sampled_from([ProvisioningState.SUCCEEDED] * 5 + list(ProvisioningState))
+            _any_of([ProvisioningState.SUCCEEDED] * 5 + list(ProvisioningState))
         ),
-        power_state=draw(st.sampled_from([PowerState.RUNNING] * 5 + list(PowerState))),
-        health=draw(st.sampled_from([Health.UNKNOWN, *Health])),
+        power_state=draw(_any_of([PowerState.RUNNING] * 5 + list(PowerState))),
+        health=draw(_any_of([Health.UNKNOWN, *Health])),
         created_at=draw(TIMES),
-        protected=draw(st.sampled_from([False] * 9 + [True])),
+        protected=draw(_any_of([False] * 9 + [True])),
         extensions=draw(EXTENSIONS),
     )
     return replace(
         one,
-        hold=draw(st.sampled_from([None] * 8) | HOLDS),
-        pool=draw(st.sampled_from([None, "linux", "windows", "removed"])),
-        fingerprint=draw(st.sampled_from([None, TEMPLATE.fingerprint, "v1:old"])),
-        deletion_cost=draw(st.sampled_from([0, 0, 0, -5, 7])),
-        listed=draw(st.sampled_from([True] * 9 + [False])),
+        hold=draw(RARE_HOLDS),
+        pool=draw(_any_of([None, "linux", "windows", "removed"])),
+        fingerprint=draw(_any_of([None, TEMPLATE.fingerprint, "v1:old"])),
+        deletion_cost=draw(_any_of([0, 0, 0, -5, 7])),
+        listed=draw(_any_of([True] * 9 + [False])),
     )
 
 

@@ -48,8 +48,12 @@ def run_until_crash(fleet: Fleet, provider: SimulatedProvider, at: int, when: Wh
     mortal = CrashingProvider(provider, at, when)
 
     async def story() -> None:
+        converged = 0
         for _ in range(30):
-            await run_pass(fleet, mortal, provider.region.clock)
+            report = await run_pass(fleet, mortal, provider.region.clock)
+            converged = converged + 1 if report.converged and not report.outcomes else 0
+            if converged * 15 > 2 * LAG:
+                return  # the list has caught up, so that further passes would see the same
             await provider.region.clock.sleep(15)
 
     with contextlib.suppress(Crash):
