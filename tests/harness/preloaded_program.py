@@ -103,28 +103,28 @@ def program_directory() -> Path:
     """Return the directory of the command ``evenkeel`` for the tests of this process."""
     if THOROUGH:
         return INSTALLED
-    return Path(os.environ[_SHARED]) if _SHARED in os.environ else _start(wait=True)
+    folder = Path(os.environ[_SHARED]) if _SHARED in os.environ else _start()
+    # The first command waits for the imports, which must not count against the time limits of a test.
+    subprocess.run([folder / "evenkeel", "--version"], env={}, capture_output=True, check=True)  # noqa: S603 -- our own program
+    return folder
 
 
 def share_with_workers() -> None:
     """Start one process for all workers of this run. It imports the program while they collect tests."""
     if not THOROUGH:
-        os.environ[_SHARED] = str(_start(wait=False))
+        os.environ[_SHARED] = str(_start())
 
 
-def _start(*, wait: bool) -> Path:
+def _start() -> Path:
     resources = contextlib.ExitStack()
     atexit.register(resources.close)
     folder = Path(resources.enter_context(tempfile.TemporaryDirectory()))
-    return resources.enter_context(preloaded_program(folder, wait=wait))
+    return resources.enter_context(preloaded_program(folder))
 
 
 @contextlib.contextmanager
-def preloaded_program(folder: Path, *, wait: bool = True) -> Iterator[Path]:
-    """Start the process, and return a directory for the search path that contains the command.
-
-    Without ``wait``, the first commands wait until the program is imported.
-    """
+def preloaded_program(folder: Path) -> Iterator[Path]:
+    """Start the process, and return a directory for the search path that contains the command."""
     address, program = folder / "socket", INSTALLED / "evenkeel"
     command = folder / "bin" / "evenkeel"
     command.parent.mkdir()
@@ -143,13 +143,11 @@ def preloaded_program(folder: Path, *, wait: bool = True) -> Iterator[Path]:
             cwd=ROOT,
             env=os.environ | {"LC_ALL": "C.UTF-8"},
             stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
             pass_fds=[listener.fileno()],
         )
     with server:
         try:
-            assert server.stdout is not None
-            assert not wait or server.stdout.readline() == b"ready\n"
             yield command.parent
         finally:
             server.terminate()
@@ -187,7 +185,6 @@ def serve(listening: int) -> None:
     gc.enable()
     signal.signal(signal.SIGCHLD, _reap)
     with socket.socket(fileno=listening) as listener:
-        print("ready", flush=True)
         while True:
             client, _ = listener.accept()
             if os.fork() == 0:
