@@ -134,6 +134,7 @@ class Daemon:
             self._deps.budgets.remove_fleet(key)
             self._edits.pop(key, None)
         urgent: list[str] = []
+        now = self._deps.monotonic_clock.elapsed
         for key, accepted_spec in self._specs.items():
             known = before.get(key)
             if known is not None and _is_same(known, accepted_spec):
@@ -141,9 +142,10 @@ class Daemon:
             if accepted_spec.fleet is not None:
                 self._deps.budgets.set_fleet(key, accepted_spec.fleet.ref)
             if known is None or known.fleet != accepted_spec.fleet:
-                self._deps.store.update_fleet(
-                    key, failures=0, edited_at=self._deps.monotonic_clock.elapsed
-                )
+                self._deps.store.update_fleet(key, failures=0, edited_at=now)
+            elif _is_thawed(known, accepted_spec):
+                # The edit that ends a freeze can be incomplete like any other.
+                self._deps.store.update_fleet(key, edited_at=now)
             if _is_unread(accepted_spec):
                 continue
             is_saved = not before or (known is not None and known.digest == accepted_spec.digest)
@@ -433,6 +435,11 @@ def _is_same(one: AcceptedSpec, other: AcceptedSpec) -> bool:
 def _is_only_frozen(before: AcceptedSpec | None, now: AcceptedSpec) -> bool:
     """Whether the only change of a fleet is a freeze, which is not urgent. The end of a freeze is urgent."""
     return before is not None and before.fleet == now.fleet and now.freeze is not None
+
+
+def _is_thawed(before: AcceptedSpec, now: AcceptedSpec) -> bool:
+    """Whether a freeze has ended, other than that of the start."""
+    return before.freeze is not None and now.freeze is None and not _is_unread(before)
 
 
 def _is_unread(accepted_spec: AcceptedSpec) -> bool:

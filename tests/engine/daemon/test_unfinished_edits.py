@@ -204,3 +204,24 @@ def test_scale_out_does_not_wait(tmp_path: Path) -> None:
 
     write_spec(tmp_path / "specs", "web", 3)
     assert run_service(tmp_path, script)[1] < STEP_SECONDS
+
+
+def test_first_part_that_ends_a_freeze(tmp_path: Path) -> None:
+    """The first part of a repaired file deletes nothing, although it equals the last valid spec."""
+
+    async def script(setup: ServiceSetup) -> None:
+        await _edit(setup, "server", 2)
+        file = tmp_path / "specs" / "web.yaml"
+        first_part = file.read_text()
+        await setup.host.sleep(1)
+        _append(setup, NO_DELETION.replace("process", "proces"))
+        await setup.host.sleep(60)
+        assert setup.state("web").accepted_spec.freeze is not None
+        file.write_text(first_part)
+        setup.service.rescan()
+        await setup.host.sleep(STEP_SECONDS)
+        _append(setup, NO_DELETION)
+        await setup.host.sleep(60)
+
+    _write(tmp_path, "server", 3)
+    assert _deleted_at(run_service(tmp_path, script)[0]) == []
