@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from textwrap import indent
 from typing import TYPE_CHECKING
 
 import pytest
@@ -225,3 +226,43 @@ def test_first_part_that_ends_a_freeze(tmp_path: Path) -> None:
 
     _write(tmp_path, "server", 3)
     assert _deleted_at(run_service(tmp_path, script)[0]) == []
+
+
+def test_first_part_keeps_the_approval(tmp_path: Path) -> None:
+    """An approved deletion that waits for holds continues after a copy whose first part lacks a pool."""
+    write_spec(tmp_path / "specs", "web", 3)
+    file = tmp_path / "specs" / "web.yaml"
+    start, sizes, rest = file.read_text().replace("  replicas: 3\n", "").partition("  sizes:")
+    holds = ", ".join(f"{{name: web-{n:06}, owner: ann, reason: audit}}" for n in range(1, 15))
+    held = f"  protection: {{instances: [{holds}]}}\n"
+
+    def pool(name: str, replicas: int) -> str:
+        return f"    - name: {name}\n      replicas: {replicas}\n{indent(sizes + rest, '    ')}"
+
+    async def save(setup: ServiceSetup, text: str, seconds: float) -> None:
+        file.write_text(text)
+        setup.service.rescan()
+        await setup.host.sleep(seconds)
+
+    async def script(setup: ServiceSetup) -> list[str]:
+        await setup.until(lambda: setup.converged("web"))
+        emptied, other = f"  pools:\n{pool('big', 0)}", pool("small", 1)
+        await save(setup, start + held + emptied + other, 20)
+        report = setup.state("web").report
+        assert report
+        assert report.plan
+        assert report.plan.approval
+        annotation = f"annotations: {{evenkeel/approve: '{report.plan.approval.token}'}}"
+        approved = start.replace("{name: web}", f"{{name: web, {annotation}}}")
+        await save(setup, approved + held + emptied + other, 300)
+        assert len(_deleted_at(setup)) == 1
+        await save(setup, approved + held + emptied, STEP_SECONDS)
+        await save(setup, approved + held + emptied + other, 60)
+        await save(setup, approved + emptied + other, 300)
+        report = setup.state("web").report
+        assert report
+        assert report.observed
+        return [one.pool or "" for one in report.observed.members]
+
+    file.write_text(f"{start}  pools:\n{pool('big', 26)}{pool('small', 1)}")
+    assert run_service(tmp_path, script)[1] == ["small"]
