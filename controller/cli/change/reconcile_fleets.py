@@ -159,8 +159,10 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
         return Result(tuple(fleets), reports, dry_run=True)
     lease = request.leasing.settings(request.source, "reconcile")
     if request.dry_run:
+        # A saved plan is compared with one from current scale sets, and an outdated list would get it rejected.
+        is_only_shown = request.out is None
         with open_provider(
-            request.source, read_only=True, lease=lease, fleets=fleets, is_dry_run=True
+            request.source, read_only=True, lease=lease, fleets=fleets, is_dry_run=is_only_shown
         ) as composition:
             reports = composition.run(
                 reconcile_once(

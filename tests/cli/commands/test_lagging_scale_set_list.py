@@ -1,0 +1,49 @@
+"""A plan that is saved does not rest on the list of scale sets, which may be outdated."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from typing import TYPE_CHECKING
+
+import pytest
+
+from providers.azure.summary.scale_set_lists import MIN_CALLS
+from tests.cli.commands.test_azure_commands import Recorder, serving
+
+if TYPE_CHECKING:
+    from providers.emulator.http.messages import Reply, Request
+    from tests.cli.command_line import Shell
+
+pytestmark = pytest.mark.slow(seconds=2)
+
+
+def test_saved_plan_can_be_applied(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    """While the list lacks the last change of a scale set, a new plan for many fleets is not rejected as outdated."""
+    names = [f"web{number:02}" for number in range(2 * MIN_CALLS)]
+    rows: dict[str, object] = {}
+
+    def lag(_self: Recorder, request: Request, _url: str, reply: Reply) -> None:
+        """Show each scale set in lists as it was when it was first read."""
+        head, _, name = request.path.rpartition("/")
+        if request.method != "GET" or reply.status != 200 or not isinstance(reply.body, dict):
+            return
+        if head.endswith("/virtualMachineScaleSets"):
+            rows.setdefault(name, deepcopy(reply.body))
+        elif name == "virtualMachineScaleSets":
+            reply.body["value"] = list(rows.values())
+
+    monkeypatch.setattr(Recorder, "record", lag)
+    with serving() as arm:
+
+        def reconcile(*words: str) -> None:
+            ran = shell.run("reconcile", *words, *arm.options())
+            assert ran.code == 0, ran.err
+
+        for name in names:
+            file = shell.folder / shell.spec(name, replicas=0)
+            file.write_text(file.read_text().replace(f"{name}-rg", "shared-rg"))
+        reconcile("specs")
+        file.write_text(file.read_text().replace("replicas: 0", "replicas: 1"))
+        reconcile(str(file))
+        reconcile("specs", "--dry-run", "--out", "plan.json")
+        reconcile("specs", "--apply", "plan.json")
