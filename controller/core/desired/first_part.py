@@ -17,7 +17,9 @@ def is_harmless(plan: Plan) -> bool:
     The answer of a hook can lead to any other step in the same pass, and a record can do so in a later one.
     """
     has_records = plan.leaving is not None or plan.rollout is not None or bool(plan.records)
-    if has_records or plan.hook_calls or plan.companions.steps:
+    # The rest of the edit would not undo these, such as the end of an approval.
+    is_lasting = bool(plan.approved or plan.scaled_in or plan.set_up)
+    if has_records or is_lasting or plan.hook_calls or plan.companions.steps:
         return False
     return all(map(_is_harmless_step, plan.steps))
 

@@ -291,11 +291,7 @@ def _needs_whole_edit(deps: Dependencies, state: FleetState, planned: PassReport
     # A frozen fleet only grows, and its source may never settle.
     if spec.freeze is not None or not deps.store.is_unsettled(spec.root, state.edited_at):
         return False
-    plan = planned.plan
-    if plan is None:
-        return False
-    # The rest of the edit would not undo these records, such as the end of an approval.
-    return bool(plan.approved or plan.scaled_in or plan.set_up) or not is_harmless(plan)
+    return planned.plan is not None and not is_harmless(planned.plan)
 
 
 async def _with_older_revision(
