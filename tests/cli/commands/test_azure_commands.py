@@ -74,11 +74,11 @@ class Recorder:
 
 
 @contextmanager
-def serving() -> Iterator[Arm]:
+def serving(kind: type[Recorder] = Recorder) -> Iterator[Arm]:
     """Serve in a thread, because commands run their own event loop."""
     emulator, recorder = (
         make_emulator(an_empty_region(), Settings(throttle=False, speed=SPEED)),
-        Recorder(),
+        kind(),
     )
     loop = asyncio.new_event_loop()
     thread = Thread(target=loop.run_forever, daemon=True)

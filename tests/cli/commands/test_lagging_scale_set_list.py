@@ -17,23 +17,27 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.slow(seconds=2)
 
 
-def test_saved_plan_can_be_applied(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
-    """While the list lacks the last change of a scale set, a new plan for many fleets is not rejected as outdated."""
-    names = [f"web{number:02}" for number in range(2 * MIN_CALLS)]
-    rows: dict[str, object] = {}
+class LaggingList(Recorder):
+    """Shows each scale set in lists as it was when it was first read."""
 
-    def lag(_self: Recorder, request: Request, _url: str, reply: Reply) -> None:
-        """Show each scale set in lists as it was when it was first read."""
+    def __init__(self) -> None:
+        super().__init__()
+        self._rows: dict[str, object] = {}
+
+    def record(self, request: Request, _url: str, reply: Reply) -> None:
         head, _, name = request.path.rpartition("/")
         if request.method != "GET" or reply.status != 200 or not isinstance(reply.body, dict):
             return
         if head.endswith("/virtualMachineScaleSets"):
-            rows.setdefault(name, deepcopy(reply.body))
+            self._rows.setdefault(name, deepcopy(reply.body))
         elif name == "virtualMachineScaleSets":
-            reply.body["value"] = list(rows.values())
+            reply.body["value"] = list(self._rows.values())
 
-    monkeypatch.setattr(Recorder, "record", lag)
-    with serving() as arm:
+
+def test_saved_plan_can_be_applied(shell: Shell) -> None:
+    """While the list lacks the last change of a scale set, a new plan for many fleets is not rejected as outdated."""
+    names = [f"web{number:02}" for number in range(2 * MIN_CALLS)]
+    with serving(LaggingList) as arm:
 
         def reconcile(*words: str) -> None:
             ran = shell.run("reconcile", *words, *arm.options())
