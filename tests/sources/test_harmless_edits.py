@@ -61,8 +61,8 @@ def test_additions_are_quick(tmp_path: Path, after: str) -> None:
     ],
 )
 def test_other_edits_of_one_file(tmp_path: Path, before: str, after: str) -> None:
-    """An edit of one file that changes or lacks anything else waits a second and a half."""
-    assert wait_after(tmp_path, before, web=after) == 1.5
+    """An edit of one file that changes or lacks anything else waits a second."""
+    assert wait_after(tmp_path, before, web=after) == 1
 
 
 @pytest.mark.parametrize(

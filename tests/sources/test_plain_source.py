@@ -45,7 +45,7 @@ def test_old_files_have_settled(tmp_path: Path, age: int, waited: float) -> None
     source = PlainSource(str(specs), clock, now=lambda: now)
     assert (names(source.read()), clock.elapsed) == (["web"], waited)
     (specs / "web.yaml").write_text(WEB.replace(": 6", ": 5"))
-    assert (names(source.read()), clock.elapsed) == (["web"], waited + 1.5)
+    assert (names(source.read()), clock.elapsed) == (["web"], waited + 1)
 
 
 def test_edit_between_readings_restarts_wait(tmp_path: Path) -> None:

@@ -57,7 +57,7 @@ SETTLE_SECONDS = 2.0
 
 With two seconds, the first action follows at most four seconds after the edit.
 """
-ONE_FILE_SHARE = 0.75
+ONE_FILE_SHARE = 0.5
 """The part of the settle time that an edit of one file waits, so that the first change follows within two seconds.
 
 The snapshot names the rest of the time. Until that has passed without a change, the daemon only adds VMs and changes tags.
