@@ -64,13 +64,13 @@ etcd: $(RUNTIME_STAMP) ## unpack etcd into .venv, for the test of a quorum datab
 	  || echo "etcd cannot be downloaded: the test of a quorum database is skipped" >&2
 
 # Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
-test: $(STAMP) browser prometheus etcd ## run all tests (about nine minutes)
+test: $(STAMP) browser prometheus etcd ## run all tests (8 to 17 minutes on two cores)
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
-check: $(STAMP) ## check format, lint and types, and run the fast tests (under 45 seconds)
+check: $(STAMP) ## check format, lint and types, and run the fast tests (40 to 100 seconds)
 	@$(BIN)/ruff format --check --quiet . || { echo "run: make format" >&2; exit 1; }
 	@$(BIN)/ruff check --quiet .
 	@$(BIN)/mypy --no-error-summary
