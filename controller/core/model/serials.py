@@ -83,9 +83,8 @@ def member_name(fleet: str, serial: int) -> str:
     return f"{fleet}-{str(serial).zfill(6)}"
 
 
-@lru_cache(
-    maxsize=2048
-)  # each plan asks several times for each VM; a larger cache is slower for many fleets
+# Each plan asks several times for each VM. A larger cache is slower for many fleets.
+@lru_cache(maxsize=2048)
 def serial_of(name: str) -> int | None:
     """Return the serial number in a VM name, or None if the name has another format."""
     _, hyphen, digits = name.rpartition("-")
@@ -213,7 +212,7 @@ def _current_serials(fleet: Fleet, observed: Observed) -> Serials:
         return _none_open(next_serial(member.name for member in observed.members))
     if serials.floor < serials.next:
         return serials
-    # The usual case.
+    # Usually no VM has a number that was not reserved.
     if observed.cached("highest serial", lambda: _highest_serial(observed)) < serials.next:
         return serials
     prefix = f"{fleet.vm_prefix}-".lower()

@@ -53,10 +53,7 @@ class Stopwatch(Protocol):
 
 
 SETTLE_SECONDS = 2.0
-"""How long the content must stay the same. With 100 ms, a checkout that stalled for 250 ms was accepted.
-
-With two seconds, the first action follows at most four seconds after the edit.
-"""
+"""How long the content must stay the same. With 100 ms, a checkout that stalled for 250 ms was accepted."""
 ONE_FILE_SHARE = 0.5
 """The part of the settle time that an edit of one file waits, so that the first change follows within two seconds.
 
