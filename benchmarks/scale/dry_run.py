@@ -1,13 +1,14 @@
-"""A dry run over all specs: of fleets that exist, and of fleets that are all still to be created."""
+"""A dry run over all specs: of fleets that exist in a region file or in the emulator, and of fleets that are all new."""
 
 from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from typing import TYPE_CHECKING
 
 from benchmarks import large_region
-from benchmarks.running_daemon import environment, evenkeel
+from benchmarks.running_daemon import ROOT, environment, evenkeel
 from benchmarks.scale.table import Row
 
 if TYPE_CHECKING:
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
 def measure(size: Size, directory: Path) -> Iterator[Row]:
     """Measure the CPU time and the memory of ``reconcile --dry-run``."""
     specs, vms = directory / "specs", size.fleets * size.members
+    _write_region(size, directory)
+    options = ["--state", "region.json"]
+    yield from _dry_run("region file", directory, options, f"{vms} unchanged", "simulated region")
+    (directory / "region.json").unlink()
     with large_region.serving(size.fleets, size.members, specs, "--throttle", "off") as url:
         options = ["--provider", "azure", "--arm-url", url]
         yield from _dry_run("no changes", directory, options, f"{vms} unchanged", "emulator")
@@ -27,6 +32,14 @@ def measure(size: Size, directory: Path) -> Iterator[Row]:
     yield from _dry_run(
         "all VMs new", directory, ["--state", "none"], expected, "empty simulated region"
     )
+
+
+def _write_region(size: Size, directory: Path) -> None:
+    # In another process: the peak memory of a child is at least that of its parent.
+    sizes, specs = (str(size.fleets), str(size.members)), str(directory / "specs")
+    command = [sys.executable, "-m", large_region.__name__, *sizes, specs]
+    command += ["--state", str(directory / "region.json")]
+    subprocess.run(command, cwd=ROOT, env=environment(), check=True)
 
 
 def _dry_run(
