@@ -167,7 +167,7 @@ OUTSIDE = {
     "cryptography": ("providers.emulator", "controller.engine.notices.attestation"),
     "jinja2": ("controller.web.pages",),
     "jmespath": ("controller.cli.options.query",),
-    "msgspec": ("providers.azure", "controller.formats.text"),
+    "msgspec": ("providers.azure", "providers.simulated.vm_reader", "controller.formats.text"),
     "prometheus_client": (
         "controller.web.metrics",
         "controller.web.gauges",

@@ -106,9 +106,7 @@ class SimulatedRegion:
         return ScaleSetSnapshot(
             observed_at=self.clock.now,
             scale_set=None if scale_set is None else scale_sets.shown(scale_set),
-            instances=tuple(
-                instances.shown(record, self.clock, self.scenario) for record in records
-            ),
+            instances=instances.all_shown(records, self.clock, self.scenario),
             locks=None
             if self._locks_unreadable()
             else locks.locks_around(self.world.locks(), ref.resource_group_id),

@@ -9,7 +9,7 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from providers.simulated.model.saved_state import instance_converter, saved_converter
+from providers.simulated.model.saved_state import convertible, instance_converter, saved_converter
 from providers.simulated.model.vm_index import VmChanges
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class ChangeLog:
             "dropped": {**dropped, "instances": list(self._vms.dropped)},
             "region": saved_converter().to_json(_with_tables(saved, put)),
             "instances": [
-                instance_converter().to_json(record)
+                instance_converter().to_json(convertible(record))
                 for key in self._vms.put
                 if (record := vms.get(key)) is not None
             ],
@@ -54,8 +54,8 @@ class ChangeLog:
 
 def replay(
     saved: Saved, records: Iterable[InstanceRecord], lines: Iterable[str]
-) -> tuple[Saved, list[InstanceRecord]]:
-    """The state and the VMs after these lines. Raises ``ValueError``, ``LookupError`` or ``TypeError`` for a damaged one."""
+) -> tuple[Saved, dict[str, InstanceRecord]]:
+    """The state and the VMs by key after these lines. Raises ``ValueError``, ``LookupError`` or ``TypeError`` for a damaged one."""
     tables = {**_tables(saved), "instances": {record.key: record for record in records}}
     for line in filter(str.strip, lines):
         change = json.loads(line)
@@ -66,7 +66,7 @@ def replay(
             for key in change["dropped"][name]:
                 table.pop(key, None)
             table.update(put[name])
-    return _with_tables(saved, tables), list(tables["instances"].values())
+    return _with_tables(saved, tables), tables["instances"]
 
 
 def _tables(saved: Saved) -> dict[str, dict[str, Any]]:

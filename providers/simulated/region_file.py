@@ -8,11 +8,12 @@ A file that cannot be read is reported and never changed.
 from __future__ import annotations
 
 import fcntl
+import gc
 import json
 import os
 import sys
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
@@ -21,7 +22,12 @@ from providers.encodings import MAX_DOCUMENT_BYTES, read_limited
 from providers.private_files import make_private_directory, open_lock, write_private
 from providers.simulated.model.clock import VirtualClock
 from providers.simulated.model.rng import SeededRng
-from providers.simulated.model.saved_state import Saved, instance_converter, saved_converter
+from providers.simulated.model.saved_state import (
+    Saved,
+    convertible,
+    instance_converter,
+    saved_converter,
+)
 from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.region_changes import ChangeLog, replay
@@ -29,17 +35,21 @@ from providers.simulated.world.world import World
 from providers.validation.compiled import from_json
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
+    from typing import BinaryIO
 
     from providers.simulated.model.records import InstanceRecord
 
 FORMAT = "evenkeel-region"
 VERSION = 1
 APPEND_FROM_VMS = 2000
+STREAM_FROM_BYTES = 2_000_000
 _START = f'{{"format": "{FORMAT}"'.encode()
 _INSTANCES = '"instances": [\n'
 _END = "\n]}\n"
+_WRONG_SHAPE = "scenario or instances have the wrong shape"
+_BUFFER_BYTES = 256 * 1024
 
 
 class RegionFileError(Exception):
@@ -77,7 +87,7 @@ class Encoder:
         cached = self._lines.get(record.key)
         if cached is not None and cached[0] is record:
             return cached[1]
-        return json.dumps(instance_converter().to_json(record))
+        return json.dumps(instance_converter().to_json(convertible(record)))
 
 
 def encode(region: SimulatedRegion) -> str:
@@ -102,7 +112,7 @@ def decode(text: str, where: object = "<text>") -> SimulatedRegion:
         raise RegionFileError(what, where, remedy)
     try:
         with without_gc():
-            return _region(document, changes)
+            return _region(document, _records(document["instances"]), changes)
     except (ValueError, LookupError, TypeError) as error:
         first = str(error).splitlines()[0]
         raise RegionFileError(f"the file is damaged ({first})", where, remedy) from error
@@ -136,10 +146,12 @@ class _Lines:
         position = self.start
         while position < self.end:
             stop = self.text.index("\n", position)
-            yield instance_converter().from_json(
-                _parse_line(self.text[position:stop].removesuffix(","))
-            )
+            yield _record(self.text[position:stop].removesuffix(","))
             position = stop + 1
+
+
+def _record(line: str) -> InstanceRecord:
+    return instance_converter().from_json(_parse_line(line))
 
 
 def _parse_line(line: str) -> object:
@@ -151,10 +163,49 @@ def _parse_line(line: str) -> object:
         return json.loads(line)
 
 
+class _Stream:
+    """Reads a file as ``Encoder`` writes it, line by line. ``size`` is that of the document, without the changes."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+        self.size = 0
+        self.is_cut_short = False
+
+    def region(self) -> SimulatedRegion:
+        """The region. Raises ``ValueError``, ``LookupError``, ``TypeError`` or ``RecursionError`` for any other file."""
+        if self._file.read(len(_START)) != _START:
+            raise ValueError("another format")
+        head = (_START + self._file.readline()).decode()
+        document = json.loads(f"{head}]}}") if head.endswith(_INSTANCES) else {}
+        if (document["format"], document["version"]) != (FORMAT, VERSION):
+            raise ValueError("another format")
+        return _region(document, self._records(), self._changes())
+
+    def _records(self) -> Iterator[InstanceRecord]:
+        from providers.simulated.vm_reader import VmReader
+
+        read, last = VmReader(_record).read, _END[1:].encode()
+        for line in self._file:
+            if line == last:
+                self.size = self._file.tell()
+                return
+            yield read(line[: -2 if line.endswith(b",\n") else -1])
+        raise ValueError("the list of VMs has no end")
+
+    def _changes(self) -> Iterator[str]:
+        for line in map(bytes.decode, self._file):
+            self.is_cut_short = not line.endswith("\n")
+            if not self.is_cut_short:
+                yield line
+
+
 @contextmanager
-def open_region(path: Path, append_from: int = APPEND_FROM_VMS) -> Iterator[RegionFile]:
+def open_region(
+    path: Path, append_from: int = APPEND_FROM_VMS, stream_from: int = STREAM_FROM_BYTES
+) -> Iterator[RegionFile]:
     """Lock a region file for one command. Changes are appended if the region has ``append_from`` VMs or more.
 
+    A file of ``stream_from`` bytes or more is read line by line.
     Raises ``RegionFileError`` if another command uses it or the directory is not writable.
     """
     lock = path.with_name(f"{path.name}.lock")
@@ -173,7 +224,7 @@ def open_region(path: Path, append_from: int = APPEND_FROM_VMS) -> Iterator[Regi
         raise RegionFileError(f"in use by another command{holder}", path, remedy) from error
     _name(descriptor)
     try:
-        yield RegionFile(path, append_from)
+        yield RegionFile(path, append_from, stream_from)
     finally:
         os.close(descriptor)
 
@@ -196,8 +247,11 @@ def _named(descriptor: int) -> str:
 class RegionFile:
     """A region file that this process has locked; see ``open_region``."""
 
-    def __init__(self, path: Path, append_from: int = APPEND_FROM_VMS) -> None:
+    def __init__(
+        self, path: Path, append_from: int = APPEND_FROM_VMS, stream_from: int = STREAM_FROM_BYTES
+    ) -> None:
         self.path = path
+        self._stream_from = stream_from
         self._append_from = append_from
         self._encoder = Encoder()
         self._changes: ChangeLog | None = None
@@ -205,6 +259,10 @@ class RegionFile:
 
     def load(self) -> SimulatedRegion | None:
         """Load the region; None if there is no file yet. Raises ``RegionFileError``."""
+        # What is wrong with a file is found out below, so that the message does not depend on its size.
+        with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):
+            if self.path.is_file() and self.path.stat().st_size >= self._stream_from:
+                return self._load_large()
         try:
             text = read_limited(self.path, self._limit()).decode()
         except FileNotFoundError:
@@ -217,6 +275,17 @@ class RegionFile:
             ) from error
         region = decode(text, self.path)
         self._track(region, text)
+        return region
+
+    def _load_large(self) -> SimulatedRegion:
+        with self.path.open("rb", buffering=_BUFFER_BYTES) as file, without_gc():
+            stream = _Stream(file)
+            region = stream.region()
+            if not stream.is_cut_short:
+                self._follow(region, stream.size, file.tell() - stream.size)
+            if len(region.world.vms) >= APPEND_FROM_VMS:
+                # The records have no cycles, and searching them for some would take half as long as reading them.
+                gc.freeze()
         return region
 
     def save(self, region: SimulatedRegion) -> None:
@@ -251,14 +320,14 @@ class RegionFile:
         self._room -= len(line)
 
     def _track(self, region: SimulatedRegion, text: str) -> None:
-        """Append the next changes if the region is large, until they take half as much space as the document."""
-        if (
-            len(region.world.vms) >= self._append_from
-            and text.endswith("\n")
-            and _has_own_layout(text)
-        ):
+        if text.endswith("\n") and _has_own_layout(text):
             size = text.find(_END) + len(_END)
-            self._room = size // 2 - (len(text) - size)
+            self._follow(region, size, len(text) - size)
+
+    def _follow(self, region: SimulatedRegion, size: int, appended: int) -> None:
+        """Append the next changes if the region is large, until they take half as much space as the document."""
+        if len(region.world.vms) >= self._append_from:
+            self._room = size // 2 - appended
             self._changes = ChangeLog(region.world, _saved(region.world))
 
     def _limit(self) -> int:
@@ -294,7 +363,9 @@ def _saved(world: World) -> Saved:
         turn=world.turn,
         changes=world.changes,
         sets=tuple(world.sets.values()),
-        ghosts=tuple(world.recently_deleted),
+        ghosts=tuple(
+            replace(one, record=convertible(one.record)) for one in world.recently_deleted
+        ),
         leftovers=tuple(world.orphans.values()),
         locks=tuple(world.own_locks),
         calls=tuple(world.faults.calls),
@@ -308,15 +379,20 @@ def _saved(world: World) -> Saved:
     )
 
 
-def _region(document: dict[str, object], changes: list[str]) -> SimulatedRegion:
-    scenario_document, listed = document["scenario"], document["instances"]
-    if not isinstance(scenario_document, dict) or not isinstance(listed, list | _Lines):
-        raise TypeError("scenario or instances have the wrong shape")
-    records = (
-        listed.records()
-        if isinstance(listed, _Lines)
-        else map(instance_converter().from_json, listed)
-    )
+def _records(listed: object) -> Iterator[InstanceRecord]:
+    if isinstance(listed, _Lines):
+        return listed.records()
+    if not isinstance(listed, list):
+        raise TypeError(_WRONG_SHAPE)
+    return map(instance_converter().from_json, listed)
+
+
+def _region(
+    document: dict[str, object], records: Iterable[InstanceRecord], changes: Iterable[str]
+) -> SimulatedRegion:
+    scenario_document = document["scenario"]
+    if not isinstance(scenario_document, dict):
+        raise TypeError(_WRONG_SHAPE)
     saved, vms = replay(saved_converter().from_json(document["region"]), records, changes)
     clock = VirtualClock(datetime.fromisoformat(str(document["start"])), saved.elapsed)
     world = World(clock, SeededRng(saved.seed, saved.drawn), _scenario(scenario_document))

@@ -14,6 +14,7 @@ from controller.core.model.steps import FieldDrift, MemberDrift
 from controller.core.model.tags import created_from
 from controller.core.records.versions import image_of
 from controller.core.slots.documents import is_of_attachment
+from providers.documents import NamedDocument
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
     from providers.base import Json
+    from providers.documents import Places
 
 WRITE_ONLY = frozenset(
     {
@@ -46,10 +48,11 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     found: list[MemberDrift] = []
     # A provider may use one document for many identical VMs. It is compared only once.
     compared: dict[tuple[int, int], tuple[FieldDrift, ...]] = {}
+    matching: dict[tuple[int, int], bool] = {}
     sizes = {pool.name: {one.name.lower() for one in pool.sizes} for pool in context.fleet.pools}
     for member in context.by_phase.staying:
         pool = context.pools[member.name]
-        fields = _model(pool, member, compared)
+        fields = _model(pool, member, compared, matching)
         if fields and context.fleet.identity and context.fleet.identity.keeps_disks:
             fields = tuple(
                 one for one in fields if not is_of_attachment(one.path, one.wanted, one.found)
@@ -85,10 +88,15 @@ def _missing_identities(pool: Pool, member: Member) -> Iterator[FieldDrift]:
 
 
 def _model(
-    pool: Pool, member: Member, compared: dict[tuple[int, int], tuple[FieldDrift, ...]]
+    pool: Pool,
+    member: Member,
+    compared: dict[tuple[int, int], tuple[FieldDrift, ...]],
+    matching: dict[tuple[int, int], bool],
 ) -> tuple[FieldDrift, ...]:
     document = member.instance.document
     if document is None:
+        return ()
+    if type(document) is NamedDocument and _pattern_matches(pool, document, matching):
         return ()
     key = id(pool), id(document)
     if key not in compared:
@@ -103,6 +111,23 @@ def _model(
         (f"storageProfile.imageReference.{name}", _plain(value)) for name, value in exact.items()
     }
     return tuple(one for one in compared[key] if (one.path, _plain(one.found)) not in same)
+
+
+def _pattern_matches(
+    pool: Pool, document: NamedDocument, matching: dict[tuple[int, int], bool]
+) -> bool:
+    """Whether all documents with this pattern match the template, whatever their names."""
+    key = id(pool), id(document.pattern)
+    if key not in matching:
+        drift = _compare("", pool.template.document, document.pattern)
+        matching[key] = _are_write_only(document.places) and not any(drift)
+    return matching[key]
+
+
+def _are_write_only(places: Places) -> bool:
+    return all(
+        key in WRITE_ONLY or (inner and _are_write_only(inner)) for key, inner in places.items()
+    )
 
 
 def _compare(path: str, wanted: Json, found: Json) -> Iterator[FieldDrift]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING
 
@@ -25,7 +26,7 @@ from controller.formats.redact import ByName
 from controller.formats.text import time_text
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import BackendPool, Member, Serials
@@ -348,7 +349,7 @@ def _sizes_in_use(observed: Observed) -> frozenset[str]:
 def _without_secrets(value: Json) -> Json:
     if isinstance(value, str) or value is None:
         return value
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
         kept = {key: part for key, part in value.items() if key not in _SECRET_KEYS}
         return {key: _without_secrets(part) for key, part in kept.items()}
     if isinstance(value, (list, tuple)):

@@ -43,7 +43,7 @@ class Usage:
         self._used: Counter[tuple[str, str, str]] = Counter()
 
     def add(self, record: InstanceRecord, times: int) -> None:
-        """Add a VM (``times`` 1) or subtract it (-1)."""
+        """Add a VM this many times, or subtract it (``times`` -1)."""
         facts = size_facts(record.size)
         if facts is not None:
             for name in _names(facts, record.priority):

@@ -1,7 +1,7 @@
 """The part of a region file that describes everything but the VMs, and the conversion of records to JSON and back."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 
 from providers.simulated.fields.converter import Converter
@@ -51,3 +51,9 @@ def saved_converter() -> Converter[Saved]:
 def instance_converter() -> Converter[InstanceRecord]:
     """Converts the record of a VM."""
     return Converter(InstanceRecord)
+
+
+def convertible(record: InstanceRecord) -> InstanceRecord:
+    """The record with its document as a dictionary, which is the only mapping that the converters write."""
+    is_plain = isinstance(record.document, dict)
+    return record if is_plain else replace(record, document=dict(record.document))

@@ -5,12 +5,14 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import defaultdict
 from dataclasses import dataclass, field
+from itertools import count, groupby, islice
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from providers.simulated.model.quota import Usage
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Mapping
     from typing import TypeAlias
 
     from providers.base import ScaleSetRef
@@ -34,7 +36,7 @@ class VmIndex:
     If ``changes`` is set, all changes are noted in it.
     """
 
-    def __init__(self, records: Iterable[InstanceRecord] = ()) -> None:
+    def __init__(self) -> None:
         self._by_key: dict[str, InstanceRecord] = {}
         self._members: defaultdict[str, dict[str, None]] = defaultdict(dict)
         self._numbers: dict[str, int] = {}
@@ -43,8 +45,18 @@ class VmIndex:
         self._related: dict[IdsOf, list[tuple[str, str]]] = {}
         self.usage = Usage()
         self.changes: VmChanges | None = None
-        for record in records:
-            self.put(record)
+
+    @classmethod
+    def of(cls, records: Mapping[str, InstanceRecord]) -> VmIndex:
+        """The index of these VMs, given by key and oldest first. It is the same as after a ``put`` of each."""
+        index, keys = cls(), iter(records)
+        index._by_key = dict(records)
+        index._numbers, index._added = dict(zip(records, count(1))), len(records)
+        for (ref, _, _), group in groupby(records.values(), attrgetter("ref", "size", "priority")):
+            alike = list(group)
+            index._members[ref.id.lower()].update(dict.fromkeys(islice(keys, len(alike))))
+            index.usage.add(alike[0], len(alike))
+        return index
 
     def __len__(self) -> int:
         return len(self._by_key)

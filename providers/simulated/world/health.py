@@ -103,7 +103,7 @@ def _contains(record: InstanceRecord, text: str, now: float) -> bool:
     return (
         text in record.custom_data_contains
         or text in _decoded(record.document.get("userData"))
-        or text in json.dumps([record.size, record.document, installed], ensure_ascii=False)
+        or text in json.dumps([record.size, dict(record.document), installed], ensure_ascii=False)
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import compress
 from typing import TYPE_CHECKING, cast
 
 from providers.base import (
@@ -13,7 +14,7 @@ from providers.base import (
     Priority,
     ProvisioningState,
 )
-from providers.documents import mapping_in
+from providers.documents import NamedDocument, mapping_in
 from providers.simulated.model import error_texts, scale_sets
 from providers.simulated.model.capacity import not_offered, zone_is_down
 from providers.simulated.model.documents import copy_document
@@ -23,16 +24,25 @@ from providers.simulated.world import attachments, extensions, health, maintenan
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
+    from typing import TypeAlias
 
     from providers.base import InstanceRequest, ScaleSetRef, SizeFacts
+    from providers.documents import Places
     from providers.simulated.model.clock import VirtualClock
     from providers.simulated.model.records import ScaleSetRecord
     from providers.simulated.model.rng import SeededRng
     from providers.simulated.model.scenario import Scenario
 
+    _Facts: TypeAlias = tuple[str, Priority, Phase, int | None, str | None]
+    """What a VM adds to its document: size, priority, phase, fault domain and eviction policy."""
+    _Derived: TypeAlias = dict[tuple[int, int, _Facts], tuple[dict[str, object], Places, bool]]
+    """The shown pattern, its places, and whether it attaches anything; by stored pattern, scale set and facts."""
+
 # Azure never returns these, so they are not stored.
 _SECRETS = ("adminPassword", "customData")
+# Reading a member from its enumeration takes five times as long.
+_NO_HEALTH, _PATCHING, _SPOT = Health.UNKNOWN, Phase.PATCHING, Priority.SPOT
 
 
 def check_request(record: ScaleSetRecord, request: InstanceRequest) -> SizeFacts:
@@ -146,58 +156,108 @@ def states(
 ) -> tuple[ProvisioningState, PowerState]:
     """The provisioning state and the power state of the VM at the clock's time."""
     provisioning, power = AZURE_STATES[record.life.phase]
-    is_busy = record.updating_until > clock.elapsed or extensions.is_busy(record, clock.elapsed)
-    if provisioning is ProvisioningState.SUCCEEDED and is_busy:
+    now = clock.elapsed
+    is_busy = record.updating_until > now or (record.extensions and extensions.is_busy(record, now))
+    if is_busy and provisioning is ProvisioningState.SUCCEEDED:
         provisioning = ProvisioningState.UPDATING
-    is_down = zone_is_down(scenario, record.zone, clock.elapsed)
-    return provisioning, PowerState.UNKNOWN if is_down else power
+    return provisioning, PowerState.UNKNOWN if zone_is_down(scenario, record.zone, now) else power
 
 
 def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> Instance:
     """The VM as the provider interface shows it at the clock's time."""
+    return _shown(record, clock, scenario, {})
+
+
+def all_shown(
+    records: Iterable[InstanceRecord], clock: VirtualClock, scenario: Scenario
+) -> tuple[Instance, ...]:
+    """The same for many VMs. What follows from a document that they share is derived once."""
+    derived: _Derived = {}
+    return tuple([_shown(record, clock, scenario, derived) for record in records])
+
+
+def _shown(
+    record: InstanceRecord, clock: VirtualClock, scenario: Scenario, derived: _Derived
+) -> Instance:
     provisioning, power = states(record, clock, scenario)
-    up = record.life.phase in {Phase.RUNNING, Phase.DEGRADED} and power is not PowerState.UNKNOWN
-    has_health = up and extensions.reports_health(record, clock.elapsed)
-    reported = health.of(record, scenario, clock.elapsed) if has_health else Health.UNKNOWN
-    problem = record.problem
-    offer = maintenance.offer(record, scenario, clock.elapsed)
-    parts = dict(attachments.attached_to(record.document))
-    parts = {part.id: not part.kept for part in record.resources} | parts
+    problem, offer = record.problem, maintenance.offer(record, scenario, clock.elapsed)
+    document, attached = _document_and_attached(record, derived)
+    parts = {part.id: not part.kept for part in record.resources} | attached
+    all_ids = tuple(parts)
+    # In the order of the fields: with keywords, this call takes twice as long.
     return Instance(
-        name=record.name,
-        zone=record.zone,
-        fault_domain=record.fault_domain,
-        size=record.size,
-        priority=record.priority,
-        provisioning_state=provisioning,
-        power_state=power,
-        health=reported,
-        created_at=clock.at(record.created_at),
-        tags=dict(record.tags),
-        resources=tuple(parts),
-        failure=Failure(problem.code, problem.message, clock.at(problem.at)) if problem else None,
-        document=cast("Document", _shown_document(record)),
-        extensions=extensions.shown(record, clock),
-        owned_resources=tuple(part for part, is_deleted in parts.items() if is_deleted),
-        image_version=record.image_version,
-        maintenance_until=None if offer is None else clock.at(offer.at + offer.duration),
-        is_patching=record.life.phase is Phase.PATCHING,
-        identity_ids=record.identity_ids,
-        unique_id=record.unique_id if record.priority is Priority.SPOT else None,
+        record.name,
+        record.zone,
+        record.fault_domain,
+        record.size,
+        record.priority,
+        provisioning,
+        power,
+        _health(record, power, clock, scenario) if record.extensions else _NO_HEALTH,
+        clock.at(record.created_at),
+        record.tags,
+        all_ids,
+        Failure(problem.code, problem.message, clock.at(problem.at)) if problem else None,
+        False,  # noqa: FBT003 -- protected: only a request of its own shows that
+        cast("Document", document),
+        extensions.shown(record, clock) if record.extensions else (),
+        all_ids if all(parts.values()) else tuple(compress(parts, parts.values())),
+        None,  # deletion_failure
+        record.image_version,
+        None if offer is None else clock.at(offer.at + offer.duration),
+        record.life.phase is _PATCHING,
+        record.identity_ids,
+        record.unique_id if record.priority is _SPOT else None,
     )
 
 
-def _shown_document(record: InstanceRecord) -> dict[str, object]:
-    document = dict(record.document)
+def _health(
+    record: InstanceRecord, power: PowerState, clock: VirtualClock, scenario: Scenario
+) -> Health:
+    up = record.life.phase in {Phase.RUNNING, Phase.DEGRADED} and power is not PowerState.UNKNOWN
+    has_health = up and extensions.reports_health(record, clock.elapsed)
+    return health.of(record, scenario, clock.elapsed) if has_health else Health.UNKNOWN
+
+
+def _document_and_attached(
+    record: InstanceRecord, derived: _Derived
+) -> tuple[Mapping[str, object], dict[str, bool]]:
+    """The document that is shown, and what ``attached_to`` finds in it."""
+    stored, ref = record.document, record.ref
+    facts = (
+        record.size,
+        record.priority,
+        record.life.phase,
+        record.fault_domain,
+        record.eviction_policy,
+    )
+    if type(stored) is not NamedDocument:
+        return _shown_document(stored, ref, facts), dict(attachments.attached_to(stored))
+    key = id(stored.pattern), id(ref), facts
+    if (found := derived.get(key)) is None:
+        pattern = _shown_document(stored.pattern, ref, facts)
+        kept = (name for name, part in stored.pattern.items() if pattern.get(name) is part)
+        places: Places = {name: stored.places[name] for name in kept if name in stored.places}
+        found = derived[key] = pattern, places, any(attachments.attached_to(stored.pattern))
+    pattern, places, has_attached = found
+    attached = dict(attachments.attached_to(stored)) if has_attached else {}
+    return NamedDocument(pattern, places, stored.name), attached
+
+
+def _shown_document(
+    stored: Mapping[str, object], ref: ScaleSetRef, facts: _Facts
+) -> dict[str, object]:
+    size, priority, phase, fault_domain, eviction_policy = facts
+    document = dict(stored)
     # Azure shows user data only on request.
     document.pop("userData", None)
-    document["hardwareProfile"] = {"vmSize": record.size}
-    document["priority"] = record.priority.value
-    if record.ref.name:
-        document["virtualMachineScaleSet"] = {"id": record.ref.id}
-    document["provisioningState"] = AZURE_STATES[record.life.phase][0].value
-    if record.fault_domain is not None:
-        document["platformFaultDomain"] = record.fault_domain
-    if record.eviction_policy is not None:
-        document["evictionPolicy"] = record.eviction_policy
+    document["hardwareProfile"] = {"vmSize": size}
+    document["priority"] = priority.value
+    if ref.name:
+        document["virtualMachineScaleSet"] = {"id": ref.id}
+    document["provisioningState"] = AZURE_STATES[phase][0].value
+    if fault_domain is not None:
+        document["platformFaultDomain"] = fault_domain
+    if eviction_policy is not None:
+        document["evictionPolicy"] = eviction_policy
     return document

@@ -98,10 +98,10 @@ class World:
                 self._agenda.append((scale_set.due, scale_set.turn, scale_set.key))
         heapq.heapify(self._agenda)
 
-    def restore(self, saved: Saved, records: list[InstanceRecord]) -> None:
-        """Load a saved state. The clock and the random numbers are restored by the caller."""
+    def restore(self, saved: Saved, records: Mapping[str, InstanceRecord]) -> None:
+        """Load a saved state and the VMs, by key. The clock and the random numbers are restored by the caller."""
         self.turn, self.changes = saved.turn, saved.changes
-        self.vms = VmIndex(records)
+        self.vms = VmIndex.of(records)
         self.sets = {record.key: record for record in saved.sets}
         self.recently_deleted = list(saved.ghosts)
         self.orphans = {orphan.id.lower(): orphan for orphan in saved.leftovers}
