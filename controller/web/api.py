@@ -146,11 +146,11 @@ def _vms_of(state: FleetState) -> int:
 
 def fleet_text(state: FleetState, *, is_behind: bool) -> list[tuple[str, bytes]]:
     """Return a fleet as the JSON of a list. It is rendered once for each state."""
-
-    def render() -> bytes:
-        return encoded(fleet_item(state, is_behind=is_behind))
-
-    return [("", state.memo.get("item", render, is_behind))]
+    text = state.memo.get("item", lambda: encoded(fleet_item(state)))
+    # Rendering all fleets again whenever specs are being read would take seconds.
+    if is_behind:
+        text = text.replace(b'"specPending": false', b'"specPending": true')
+    return [("", text)]
 
 
 def _instance_texts(state: FleetState) -> Iterable[tuple[str, bytes]]:

@@ -218,6 +218,16 @@ def test_fleets_are_rendered_ahead() -> None:
     assert calls_of(warm, "/api/v1/fleets", 1)[0] < second + (first - second) / 5
 
 
+def test_reading_of_specs_renders_no_fleet_again() -> None:
+    """While specs are being read, each fleet of a list has ``specPending``, and that takes next to no work."""
+    setup = many_fleets(20, 20)
+    first, _ = calls_of(setup, "/api/v1/fleets", 2)
+    setup.store.is_behind = lambda: True
+    assert calls_of(setup, "/api/v1/fleets", 1)[0] < first / 5
+    (found,) = get(setup, "/api/v1/fleets")
+    assert found["items"] == [fleet_item(one, is_behind=True) for one in setup.store.view().fleets]
+
+
 def test_first_page_does_not_render_the_others() -> None:
     """The first page of VMs takes about as many calls with 50 fleets as with 5."""
     (few,), (many,) = (
