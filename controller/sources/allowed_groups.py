@@ -16,9 +16,8 @@ from controller.spec.used_groups import own_group, used_groups
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from pathlib import Path
 
-    from controller.sources.base import Revision, SourceReadError, SpecSource
+    from controller.sources.base import Revision, SourceReadError, SpecSource, Watched
     from controller.spec.used_groups import Group
     from controller.spec.values import Fleet
 
@@ -102,7 +101,7 @@ class RestrictedSource:
             return replace(found, specs=self.check(specs) if self.check else specs)
         return found
 
-    def watched(self) -> tuple[Path, ...]:
+    def watched(self) -> Watched:
         """Return the watched directories."""
         return self.source.watched()
 

@@ -121,6 +121,16 @@ def referenced_file(referenced: ReferencedFiles, source: SourceFile, relative: s
     return found
 
 
+@dataclass(frozen=True, slots=True)
+class OnlyEntry:
+    """The parent directory of the absolute ``path`` is watched, but changes of its other entries do not matter."""
+
+    path: Path
+
+
+Watched: TypeAlias = "tuple[Path | OnlyEntry, ...]"
+
+
 class SpecSource(Protocol):
     """A location that specs are read from. Its only state is a cache."""
 
@@ -133,7 +143,7 @@ class SpecSource(Protocol):
         """Read one revision completely. Blocks for some seconds at most, and never raises."""
         ...
 
-    def watched(self) -> tuple[Path, ...]:
+    def watched(self) -> Watched:
         """Return the directories in which a change can be a new revision, including the parents of links."""
         ...
 

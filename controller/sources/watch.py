@@ -9,15 +9,18 @@ they differ, new watches are created.
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 from watchfiles import awatch
 
+from controller.sources.base import OnlyEntry
 from controller.sources.threads import run_in_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from pathlib import Path
+
+    from controller.sources.base import Watched
 
 DEBOUNCE_MS, STEP_MS = 150, 30
 """Events are collected until there is none for one step, but not longer than the debounce time."""
@@ -27,7 +30,7 @@ RETRY_SECONDS = 5.0
 """Delay before the next attempt after watching has failed."""
 _UNREADABLE_NAME = "Unable to decode path"
 
-_Directories: TypeAlias = "dict[Path, tuple[int, int]]"
+_Directories: TypeAlias = "dict[Path | OnlyEntry, tuple[int, int]]"
 
 
 class Watch:
@@ -36,9 +39,7 @@ class Watch:
     ``problem`` says why watching does not work at the moment, or is empty.
     """
 
-    def __init__(
-        self, watched: Callable[[], tuple[Path, ...]], on_hint: Callable[[], None]
-    ) -> None:
+    def __init__(self, watched: Callable[[], Watched], on_hint: Callable[[], None]) -> None:
         self._watched = watched
         self._on_hint = on_hint
         self.problem = ""
@@ -72,7 +73,7 @@ class Watch:
         asyncio.get_running_loop().call_soon(self._on_hint)
         try:
             async for changes in awatch(
-                *directories,
+                *map(_directory_of, directories),
                 watch_filter=None,
                 debounce=DEBOUNCE_MS,
                 step=STEP_MS,
@@ -83,7 +84,7 @@ class Watch:
             ):
                 self.problem = ""
                 differs = await run_in_thread(self._existing_directories) != directories
-                if changes or differs:
+                if differs or any(_matters(Path(path), directories) for _, path in changes):
                     self._on_hint()
                 if differs:
                     return
@@ -93,10 +94,19 @@ class Watch:
     def _existing_directories(self) -> _Directories:
         """Return the existing directories with their device and inode, sorted."""
         found: _Directories = {}
-        for path in sorted(set(self._watched())):
+        for one in sorted(set(self._watched()), key=_directory_of):
             try:
-                status = path.stat()
+                status = _directory_of(one).stat()
             except OSError:
                 continue
-            found[path] = (status.st_dev, status.st_ino)
+            found[one] = (status.st_dev, status.st_ino)
         return found
+
+
+def _directory_of(watched: Path | OnlyEntry) -> Path:
+    return watched.path.parent if isinstance(watched, OnlyEntry) else watched
+
+
+def _matters(changed: Path, directories: _Directories) -> bool:
+    entries = [one.path for one in directories if isinstance(one, OnlyEntry)]
+    return changed in entries or all(changed.parent != one.parent for one in entries)

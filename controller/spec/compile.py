@@ -81,24 +81,29 @@ class CompileCache:
     """Cache of validated files: a file is validated again only if it, or a file that it refers to, has changed.
 
     This saves most of the time when one of many specs is edited. The result is the same as without
-    a cache.
+    a cache. A file that this cache lacks is taken out of ``earlier``, if that has it.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, earlier: CompileCache | None = None) -> None:
         self._known: dict[str, _CachedFile] = {}
+        self._earlier = {} if earlier is None else earlier._known  # noqa: SLF001 -- the same class
+
+    def add(self, other: CompileCache) -> None:
+        """Add the files of another cache."""
+        self._known.update(other._known)
 
     def drafts(
         self, source: SourceFile, read: ReadFile | None
     ) -> tuple[list[Draft], list[Diagnostic]]:
         """Return the drafts and file-level diagnostics of a file. The caller may modify the drafts."""
-        known = self._known.get(source.path)
+        known = self._known.get(source.path) or self._earlier.pop(source.path, None)
         if known is None or known.source != source or not _references_unchanged(known, read):
             results: dict[str, bytes | str] = {}
             drafts, file_diagnostics = validate_file(
                 source, _recorded(read, results) if read else None
             )
             known = _CachedFile(source, results, tuple(drafts), tuple(file_diagnostics))
-            self._known[source.path] = known
+        self._known[source.path] = known
         own = [replace(draft, problems=list(draft.problems)) for draft in known.drafts]
         return own, list(known.file_diagnostics)
 

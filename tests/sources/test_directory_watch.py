@@ -8,7 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from controller.sources.base import Watched
+from controller.sources.files.plain_source import PlainSource
 from controller.sources.watch import Watch
+from tests.sources.source_setup import ScriptedClock, spec, write
 
 
 @pytest.mark.slow
@@ -47,3 +50,32 @@ def test_names_in_latin_1(tmp_path: Path) -> None:
         watching.cancel()
 
     asyncio.run(scenario())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("moved", ["app", "app/specs"])
+def test_log_beside_specs_starts_no_reading(tmp_path: Path, moved: str) -> None:
+    """A log beside the specs causes no notification, but a move of the specs or of their parent does."""
+    specs = write(tmp_path / "app" / "specs" / "a.yaml", spec("a", 1)).parent
+    source = PlainSource(str(specs), ScriptedClock())
+
+    async def scenario() -> None:
+        loop, hints, checks = asyncio.get_running_loop(), asyncio.Queue[int](), asyncio.Queue[int]()
+
+        def watched() -> Watched:
+            loop.call_soon_threadsafe(checks.put_nowait, 1)
+            return source.watched()
+
+        watching = asyncio.ensure_future(Watch(watched, lambda: hints.put_nowait(1)).run())
+        await hints.get()
+        await checks.get()
+        # The directories are compared after each event, so the second comparison ends the handling of the first.
+        for _ in range(2):
+            write(specs.parent / "daemon.log", "pass\n")
+            await checks.get()
+        assert hints.empty()
+        (tmp_path / moved).rename(tmp_path / "app" / "old" if "/" in moved else tmp_path / "old")
+        await hints.get()
+        watching.cancel()
+
+    asyncio.run(asyncio.wait_for(scenario(), 20))

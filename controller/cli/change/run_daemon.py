@@ -77,6 +77,7 @@ if TYPE_CHECKING:
     from controller.engine.system.state_directory import StateDirectory
     from controller.sources.allowed_groups import AllowedGroup
     from controller.sources.base import SpecSource
+    from controller.spec.compile import CompileCache
     from controller.web.actions.identity import Access
 
 _LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
@@ -195,7 +196,7 @@ class _Run:
         service, metrics = self._service(log, inbox)
         server = await self._serve(service, metrics)
         self._listen_to_signals(service)
-        sources = self._sources()
+        sources = self._sources(service.saved_specs)
         async with contextlib.AsyncExitStack() as running:
             running.push_async_callback(server.stop)
             if notices := await self._serve_notices(service, inbox, log):
@@ -230,12 +231,12 @@ class _Run:
         )
         return service, metrics
 
-    def _sources(self) -> list[SpecSource]:
+    def _sources(self, saved: CompileCache) -> list[SpecSource]:
         request = self.request
         check = partial(check_metrics, defined=configured_metrics() or {})
         return [
             RestrictedSource(
-                open_source(path, WallClock(), kind=request.kind, ref=request.ref),
+                open_source(path, WallClock(), kind=request.kind, ref=request.ref, saved=saved),
                 request.allowed_groups,
                 check,
             )

@@ -27,7 +27,7 @@ from controller.core.desired.acceptance import (
 from controller.core.model.tags import parse_time
 from controller.sources.base import referenced_file
 from controller.sources.files.reading import read_at_most
-from controller.spec.compile import compile_specs
+from controller.spec.compile import CompileCache, compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.private_files import open_private
 
@@ -86,9 +86,13 @@ def texts_of(found: Snapshot) -> dict[TextKey, SpecText]:
 
 
 class LastGoodSpecs:
-    """The file in the state directory. It is replaced in one step, after its new content is on disk."""
+    """The file in the state directory. It is replaced in one step, after its new content is on disk.
 
-    def __init__(self, directory: Path) -> None:
+    ``cache`` gets the specs that are loaded, so that the sources need not compile them again.
+    """
+
+    def __init__(self, directory: Path, cache: CompileCache | None = None) -> None:
+        self._cache = cache or CompileCache()
         self._path = directory / FILE_NAME
         self._written = b""
 
@@ -104,7 +108,7 @@ class LastGoodSpecs:
         if content is None:
             return _unreadable(self._path, f"it is larger than {MAX_BYTES // 1024**2} MiB")
         try:
-            loaded = _from_document(_checked(content), frozenset(roots), now)
+            loaded = _from_document(_checked(content), frozenset(roots), now, self._cache)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             return _unreadable(
                 self._path, str(error) if type(error) is ValueError else "it is incomplete"
@@ -203,12 +207,14 @@ def _checked(content: bytes) -> _Json:
     return body
 
 
-def _from_document(body: _Json, roots: frozenset[str], now: datetime) -> LoadedSpecs:
+def _from_document(
+    body: _Json, roots: frozenset[str], now: datetime, cache: CompileCache
+) -> LoadedSpecs:
     blobs = {name: base64.b64decode(text) for name, text in body["blobs"].items()}
     texts: dict[TextKey, SpecText] = {}
     specs: list[AcceptedSpec] = []
     unusable: list[str] = []
-    compiled = _Compiled()
+    compiled = _Compiled(cache)
     for entry in body["fleets"]:
         text = _text(entry, blobs)
         fleet = compiled.fleet(text, entry["key"], entry["digest"])
@@ -265,7 +271,8 @@ def _unusable_message(names: list[str]) -> str:
 class _Compiled:
     """Compiles each saved file once. Errors in its other specs are ignored."""
 
-    def __init__(self) -> None:
+    def __init__(self, cache: CompileCache) -> None:
+        self._cache = cache
         self._known: dict[tuple[str, bytes], dict[TextKey, Fleet]] = {}
 
     def fleet(self, text: SpecText, key: str, digest: str) -> Fleet | None:
@@ -279,6 +286,9 @@ class _Compiled:
         def read(source: SourceFile, relative: str) -> bytes:
             return referenced_file(text.referenced, source, relative)
 
-        specs = compile_specs([SourceFile(text.path, text.content)], read)
+        # A compilation removes all other files from its cache.
+        own = CompileCache()
+        specs = compile_specs([SourceFile(text.path, text.content)], read, cache=own)
+        self._cache.add(own)
         for fleet in specs.fleets_by_scale_set:
             yield (key_of(fleet), fleet.spec_digest), fleet

@@ -31,6 +31,7 @@ from controller.engine.history.lookup import DeletionLookup
 from controller.engine.metrics.sampler import HeldFleet, MetricSettings, Sampler, Surroundings
 from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.system.library_errors import reported_errors
+from controller.spec.compile import CompileCache
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
@@ -90,7 +91,7 @@ class Service:
     """A daemon with everything that it needs. ``store``, ``liveness`` and ``deletions`` are read by the HTTP server.
 
     ``make_lease`` creates the fleet lease and gets a function that reports problems of the lease store.
-    ``counts`` observes each pass, for metrics.
+    ``counts`` observes each pass, for metrics. Sources that get ``saved_specs`` do not compile again what a restart has loaded.
     """
 
     def __init__(
@@ -110,6 +111,7 @@ class Service:
         )
         # Probes count real seconds; the clock of a simulated region may run faster.
         self.liveness = Liveness(composition.monotonic_clock)
+        self.saved_specs = CompileCache()
         self._composition = composition
         self._state = state
         self.host, self.actor = state.host, settings.actor
@@ -169,7 +171,7 @@ class Service:
             self._accept,
             self._composition.clock,
             self._composition.monotonic_clock,
-            last_good=LastGoodSpecs(self._state.path),
+            last_good=LastGoodSpecs(self._state.path, self.saved_specs),
             approvals=self._approvals,
             empty_fleets=lambda: self.store.view().empty_fleets,
             unapproved_fleets=lambda: self.store.view().unapproved_fleets,

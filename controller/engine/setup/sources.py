@@ -16,22 +16,29 @@ from controller.sources.files.symlink_source import LinkSource
 from controller.sources.git.git_source import GitSource
 
 if TYPE_CHECKING:
-    from controller.sources.base import SpecSource
+    from controller.sources.base import SpecSource, Watched
     from controller.sources.files.plain_source import Stopwatch
+    from controller.spec.compile import CompileCache
 
 SourceKind: TypeAlias = Literal["auto", "git", "link", "plain"]
 
 
 def open_source(
-    path: str, clock: Stopwatch, *, kind: SourceKind = "auto", ref: str = "HEAD"
+    path: str,
+    clock: Stopwatch,
+    *,
+    kind: SourceKind = "auto",
+    ref: str = "HEAD",
+    saved: CompileCache | None = None,
 ) -> SpecSource:
     """Return the source for ``path``.
 
     ``auto`` uses ``link`` for a mounted ConfigMap and for a link that is replaced atomically, as by
     git-sync, ``git`` for a path in a repository, ``link`` for other paths with links, and ``plain``
-    for the rest. ``clock`` is used in the reading thread. ``ref`` is for git only.
+    for the rest. ``clock`` is used in the reading thread. ``ref`` is for git only. ``saved`` has
+    files that are compiled already.
     """
-    opening = _Opening(path, clock, ref)
+    opening = _Opening(path, clock, ref, saved)
     return AutoSource(opening) if kind == "auto" else opening.open(kind)
 
 
@@ -47,13 +54,14 @@ class _Opening:
     path: str
     clock: Stopwatch
     ref: str
+    saved: CompileCache | None
 
     def open(self, kind: SourceKind) -> SpecSource:
         if kind == "git":
-            return GitSource(self.path, ref=self.ref)
+            return GitSource(self.path, ref=self.ref, saved=self.saved)
         if kind == "link":
-            return LinkSource(self.path, self.clock)
-        return PlainSource(self.path, self.clock, now=lambda: WallClock().now)
+            return LinkSource(self.path, self.clock, saved=self.saved)
+        return PlainSource(self.path, self.clock, now=lambda: WallClock().now, saved=self.saved)
 
 
 class AutoSource:
@@ -76,7 +84,7 @@ class AutoSource:
         self._source = source if self._fixed else None
         return found
 
-    def watched(self) -> tuple[Path, ...]:
+    def watched(self) -> Watched:
         """Return the paths that the source of this kind watches."""
         return self._chosen().watched()
 

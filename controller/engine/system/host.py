@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
+    from controller.sources.base import Watched
     from controller.sources.threads import ThreadRunner
 
 
@@ -35,7 +36,7 @@ def free_bytes(directory: Path) -> int:
     return stats.f_bavail * stats.f_frsize
 
 
-def _watch(watched: Callable[[], tuple[Path, ...]], on_hint: Callable[[], None]) -> FileWatcher:
+def _watch(watched: Callable[[], Watched], on_hint: Callable[[], None]) -> FileWatcher:
     # Loaded only by the daemon, because commands watch no files.
     from controller.sources.watch import Watch
 
@@ -52,7 +53,7 @@ class Host:
 
     run_in_thread: ThreadRunner = run_in_thread
     run_until_done: ThreadRunner = asyncio.to_thread
-    watch: Callable[[Callable[[], tuple[Path, ...]], Callable[[], None]], FileWatcher] = _watch
+    watch: Callable[[Callable[[], Watched], Callable[[], None]], FileWatcher] = _watch
     free_bytes: Callable[[Path], int] = free_bytes
 
 

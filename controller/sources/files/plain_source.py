@@ -13,10 +13,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from controller.sources.additions import only_adds
-from controller.sources.base import Revision, Snapshot, SourceErrorCode, SourceReadError
+from controller.sources.base import OnlyEntry, Revision, Snapshot, SourceErrorCode, SourceReadError
 from controller.sources.files.file_cache import FileCache
 from controller.sources.files.first_boot_files import read_referenced_file
-from controller.sources.files.git_activity import checkout_fingerprint, operation_in_progress
+from controller.sources.files.git_activity import (
+    checkout_fingerprint,
+    find_repository,
+    operation_in_progress,
+)
 from controller.sources.files.links import nearest_directory
 from controller.sources.files.spec_files import read_sources
 from controller.sources.snapshots import (
@@ -34,6 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from datetime import datetime
 
+    from controller.sources.base import Watched
     from controller.spec.compile import SpecSet
     from controller.spec.diagnostics.diagnostic import Diagnostic
     from controller.spec.yaml.source import SourceFile
@@ -110,9 +115,10 @@ class PlainSource:
         *,
         settle_seconds: float = SETTLE_SECONDS,
         now: Callable[[], datetime] | None = None,
+        saved: CompileCache | None = None,
     ) -> None:
         self.root = path
-        self._cache = CompileCache()
+        self._cache = CompileCache(saved)
         self._clock = clock
         self._now = now
         self._files = now and FileCache(lambda: now().timestamp(), lambda: clock.elapsed)
@@ -143,10 +149,15 @@ class PlainSource:
                 return result
         return self._unsettled()
 
-    def watched(self) -> tuple[Path, ...]:
+    def watched(self) -> Watched:
         """Return the parent directory, the directory itself, and all subdirectories."""
         path = Path(self.root)
-        return (nearest_directory(path.absolute().parent), *directories_below(path))
+        parent, below = nearest_directory(path.absolute().parent), directories_below(path)
+        # In a repository, a spec can be a link to a file beside the directory.
+        if not below or path.is_symlink() or path.name == ".." or find_repository(path.resolve()):
+            return (parent, *below)
+        # Otherwise each line of a log beside the directory would start a reading.
+        return (OnlyEntry(path.absolute()), *below)
 
     def descends(self, older: Revision, newer: Revision) -> bool | None:  # noqa: ARG002 -- edits have no order
         """Return None, because edits have no order."""

@@ -61,10 +61,15 @@ class LinkSource:
     """A path that contains at least one symbolic link."""
 
     def __init__(
-        self, path: str, clock: Stopwatch, *, settle_seconds: float = SETTLE_SECONDS
+        self,
+        path: str,
+        clock: Stopwatch,
+        *,
+        settle_seconds: float = SETTLE_SECONDS,
+        saved: CompileCache | None = None,
     ) -> None:
         self.root = path
-        self._cache = CompileCache()
+        self._cache = CompileCache(saved)
         self._clock = clock
         self._settle_seconds = settle_seconds
         self._last: tuple[_Reading, Snapshot | SourceReadError] | None = None

@@ -66,9 +66,9 @@ class _ReadError(Exception):
 class GitSource:
     """A repository, or a directory or file in it. ``ref`` is the branch, tag or commit to read."""
 
-    def __init__(self, path: str, *, ref: str = "HEAD") -> None:
+    def __init__(self, path: str, *, ref: str = "HEAD", saved: CompileCache | None = None) -> None:
         self.root = path
-        self._cache = CompileCache()
+        self._cache = CompileCache(saved)
         self._ref = ref
         self._repository: str | None = None
         self._last: tuple[RepositoryPaths, Snapshot | SourceReadError] | None = None

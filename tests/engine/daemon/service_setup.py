@@ -199,7 +199,9 @@ def run_service(
     async def story() -> tuple[ServiceSetup, T]:
         with _service_setup(directory, region_provider, speed, **more) as setup:
             stop = asyncio.Event()
-            source = open_source(str(directory / "specs"), reading_clock, kind=kind)
+            source = open_source(
+                str(directory / "specs"), reading_clock, kind=kind, saved=setup.service.saved_specs
+            )
             running = asyncio.create_task(setup.service.run([source], stop))
             try:
                 result = await script(setup)
