@@ -1,7 +1,7 @@
 """Reads the VMs of a large region file, several times faster than the converter and into a quarter of the memory.
 
 The VMs of a fleet differ in little but their names, so they share their scale set's address, their document and equal
-texts. Small files are read without this module, because importing msgspec would take longer than it saves.
+values. Small files are read without this module, because importing msgspec would take longer than it saves.
 """
 
 from __future__ import annotations
@@ -24,9 +24,16 @@ if TYPE_CHECKING:
     from providers.documents import Places
 
 _SAME_IN_JSON = re.compile(r"[\w.-]+", re.ASCII)
-_MARK = NAME_MARK.encode()
-"""JSON has this byte only in its escaped form."""
-_ESCAPED_MARK = json.dumps(NAME_MARK).strip('"').encode()
+_MARK = json.dumps(NAME_MARK).strip('"').encode()
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class _Pattern:
+    """The JSON around the name of a VM, and what ``NamedDocument`` needs."""
+
+    pieces: tuple[bytes, ...]
+    document: Mapping[str, object]
+    places: Places
 
 
 class VmReader:
@@ -37,7 +44,8 @@ class VmReader:
         self._decode = msgspec.json.Decoder(_row_type()).decode
         self._ref = cache(msgspec.json.Decoder(ScaleSetRef).decode)
         self._pattern = cache(_pattern)
-        self._texts: dict[str | None, str | None] = {}
+        self._values: dict[object, object] = {}
+        self._last: _Pattern | None = None
 
     def read(self, line: bytes) -> InstanceRecord:
         """The VM of a line. Raises ``ValueError``."""
@@ -48,31 +56,37 @@ class VmReader:
         return record or self._plain(line.decode())
 
     def _shared(self, line: bytes) -> InstanceRecord | None:
-        row, share = self._decode(line), self._texts.setdefault
+        row, share = self._decode(line), self._values.setdefault
         if not _SAME_IN_JSON.fullmatch(row.name):
             return None
-        pattern = self._pattern(bytes(row.document).replace(row.name.encode(), _MARK))
+        name, text, pattern = row.name.encode(), bytes(row.document), self._last
+        # Most VMs have the pattern of the previous one, and joining is faster than searching.
+        if pattern is None or name.join(pattern.pieces) != text:
+            pattern = self._last = self._pattern(tuple(text.split(name)))
         if pattern is None:
             return None
-        row.document = NamedDocument(*pattern, row.name)
+        row.document = NamedDocument(pattern.document, pattern.places, row.name)
         row.ref = self._ref(bytes(row.ref))
         row.zone, row.size = share(row.zone, row.zone), share(row.size, row.size)
         row.image_version = share(row.image_version, row.image_version)
+        row.created_at = share(row.created_at, row.created_at)
+        row.listed_from = share(row.listed_from, row.listed_from)
+        row.updating_until = share(row.updating_until, row.updating_until)
         tags = row.tags
-        for name, value in tags.items():
-            tags[name] = share(value, value)
+        for key, value in tags.items():
+            tags[key] = share(value, value)
         return InstanceRecord(*msgspec.structs.astuple(row))
 
 
-def _pattern(marked: bytes) -> tuple[Mapping[str, object], Places] | None:
-    """Parse a document that has a mark for each occurrence of its VM's name; None if no name could be put back exactly.
+def _pattern(pieces: tuple[bytes, ...]) -> _Pattern | None:
+    """Parse a document that was split at the name of its VM; None if a name could not be put back exactly.
 
-    Raises ``ValueError`` if a mark is outside of a text or in a key.
+    Raises ``ValueError`` if the name was outside of a text or in a key.
     """
-    if b"\\" + _MARK in marked or _ESCAPED_MARK in marked:
+    if any(piece.endswith(b"\\") or _MARK in piece for piece in pieces):
         return None
-    document = msgspec.json.decode(marked.replace(_MARK, _ESCAPED_MARK), type=dict[str, Any])
-    return document, places_of_name(document)
+    document = msgspec.json.decode(_MARK.join(pieces), type=dict[str, Any])
+    return _Pattern(pieces, document, places_of_name(document))
 
 
 def _row_type() -> Any:

@@ -39,10 +39,11 @@ class VmIndex:
     def __init__(self) -> None:
         self._by_key: dict[str, InstanceRecord] = {}
         self._members: defaultdict[str, dict[str, None]] = defaultdict(dict)
-        self._numbers: dict[str, int] = {}
-        self._added = 0
         # Sorted pairs of a related id and the key of its VM. Each list is built when it is first searched.
         self._related: dict[IdsOf, list[tuple[str, str]]] = {}
+        # The order of the VMs. Only these searches need it, so it is empty until the first.
+        self._numbers: dict[str, int] = {}
+        self._added = 0
         self.usage = Usage()
         self.changes: VmChanges | None = None
 
@@ -51,7 +52,7 @@ class VmIndex:
         """The index of these VMs, given by key and oldest first. It is the same as after a ``put`` of each."""
         index, keys = cls(), iter(records)
         index._by_key = dict(records)
-        index._numbers, index._added = dict(zip(records, count(1))), len(records)
+        index._added = len(records)
         for (ref, _, _), group in groupby(records.values(), attrgetter("ref", "size", "priority")):
             alike = list(group)
             index._members[ref.id.lower()].update(dict.fromkeys(islice(keys, len(alike))))
@@ -84,7 +85,8 @@ class VmIndex:
         before = self._by_key.get(key)
         if before is None:
             self._added += 1
-            self._numbers[key] = self._added
+            if self._related:
+                self._numbers[key] = self._added
             self._members[record.ref.id.lower()][key] = None
             self.usage.add(record, 1)
         self._by_key[key] = record
@@ -101,7 +103,8 @@ class VmIndex:
         """Remove a VM."""
         key = record.key
         self._relate(key, self._by_key.pop(key), None)
-        del self._members[record.ref.id.lower()][key], self._numbers[key]
+        del self._members[record.ref.id.lower()][key]
+        self._numbers.pop(key, None)
         self.usage.add(record, -1)
         if self.changes is not None:
             self.changes.put.pop(key, None)
@@ -119,6 +122,8 @@ class VmIndex:
         self, ids_of: IdsOf, prefix: str, after: str = ""
     ) -> Iterator[tuple[str, InstanceRecord]]:
         """The related ids that begin with ``prefix`` and follow ``after``, in lower case and sorted, each with its VM."""
+        if not self._related:
+            self._numbers = dict(zip(self._by_key, count(1)))
         if ids_of not in self._related:
             self._related[ids_of] = sorted(
                 (one, key) for key, record in self._by_key.items() for one in _ids(ids_of, record)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import compress
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any
 
 from providers.base import (
     Document,
@@ -25,6 +25,7 @@ from providers.sizes import size_facts
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
+    from datetime import datetime
     from typing import TypeAlias
 
     from providers.base import InstanceRequest, ScaleSetRef, SizeFacts
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
 
     _Facts: TypeAlias = tuple[str, Priority, Phase, int | None, str | None]
     """What a VM adds to its document: size, priority, phase, fault domain and eviction policy."""
-    _Derived: TypeAlias = dict[tuple[int, int, _Facts], tuple[dict[str, object], Places, bool]]
+    _Patterns: TypeAlias = dict[tuple[int, int, _Facts], tuple[dict[str, object], Places, bool]]
     """The shown pattern, its places, and whether it attaches anything; by stored pattern, scale set and facts."""
 
 # Azure never returns these, so they are not stored.
@@ -165,25 +166,36 @@ def states(
 
 def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> Instance:
     """The VM as the provider interface shows it at the clock's time."""
-    return _shown(record, clock, scenario, {})
+    return _shown(record, clock, scenario, {}, {})
 
 
 def all_shown(
     records: Iterable[InstanceRecord], clock: VirtualClock, scenario: Scenario
 ) -> tuple[Instance, ...]:
-    """The same for many VMs. What follows from a document that they share is derived once."""
-    derived: _Derived = {}
-    return tuple([_shown(record, clock, scenario, derived) for record in records])
+    """The same for many VMs. What follows from a pattern or a time that they share is derived once."""
+    derived: _Patterns = {}
+    times: dict[float, datetime] = {}
+    return tuple([_shown(record, clock, scenario, derived, times) for record in records])
 
 
 def _shown(
-    record: InstanceRecord, clock: VirtualClock, scenario: Scenario, derived: _Derived
+    record: InstanceRecord,
+    clock: VirtualClock,
+    scenario: Scenario,
+    derived: _Patterns,
+    times: dict[float, datetime],
 ) -> Instance:
     provisioning, power = states(record, clock, scenario)
-    problem, offer = record.problem, maintenance.offer(record, scenario, clock.elapsed)
+    problem = record.problem
+    offer = maintenance.offer(record, scenario, clock.elapsed) if scenario.maintenance else None
     document, attached = _document_and_attached(record, derived)
-    parts = {part.id: not part.kept for part in record.resources} | attached
+    parts = {}
+    for part in record.resources:
+        parts[part.id] = not part.kept
+    parts |= attached
     all_ids = tuple(parts)
+    if (created_at := times.get(record.created_at)) is None:
+        created_at = times[record.created_at] = clock.at(record.created_at)
     # In the order of the fields: with keywords, this call takes twice as long.
     return Instance(
         record.name,
@@ -194,12 +206,12 @@ def _shown(
         provisioning,
         power,
         _health(record, power, clock, scenario) if record.extensions else _NO_HEALTH,
-        clock.at(record.created_at),
+        created_at,
         record.tags,
         all_ids,
         Failure(problem.code, problem.message, clock.at(problem.at)) if problem else None,
         False,  # noqa: FBT003 -- protected: only a request of its own shows that
-        cast("Document", document),
+        document,
         extensions.shown(record, clock) if record.extensions else (),
         all_ids if all(parts.values()) else tuple(compress(parts, parts.values())),
         None,  # deletion_failure
@@ -220,8 +232,8 @@ def _health(
 
 
 def _document_and_attached(
-    record: InstanceRecord, derived: _Derived
-) -> tuple[Mapping[str, object], dict[str, bool]]:
+    record: InstanceRecord, derived: _Patterns
+) -> tuple[Mapping[str, Any], dict[str, bool]]:
     """The document that is shown, and what ``attached_to`` finds in it."""
     stored, ref = record.document, record.ref
     facts = (

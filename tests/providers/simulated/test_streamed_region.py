@@ -89,6 +89,7 @@ def test_streamed_region_continues(tmp_path: Path, seed: int) -> None:
         (NAME, {"a": f"\\{NAME}"}, False),
         (NAME, {"a": f"\ud800{NAME}"}, False),
         (NAME, {"a": float("inf")}, False),
+        (NAME, {"a": "\0"}, False),
         ("n1", {"a": "\n1"}, False),
         ("e9", {"a": "\xe9"}, False),
         ("1", {"a": 1}, False),
@@ -242,4 +243,4 @@ def test_each_vm_costs_little(tmp_path: Path) -> None:
 
     calls, memory = ((many - few) / (4 * 40) for few, many in zip(cost(10), cost(50), strict=True))
     assert calls < 230
-    assert memory < 2200
+    assert memory < 1950
