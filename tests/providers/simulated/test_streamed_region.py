@@ -18,6 +18,8 @@ from providers.emulator.http.emulator import Settings
 from providers.simulated.model.vm_index import VmIndex
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region_file import RegionFileError, decode, encode, open_region
+from providers.simulated.vm_reader import MAX_PATTERNS
+from providers.simulated.world.attachments import ids_of
 from tests.harness.call_counts import count_calls
 from tests.harness.fakes.arm_clients import Client
 from tests.providers.region_setup import REF, START, a_region, a_request, instance_names, run
@@ -156,6 +158,28 @@ def test_damaged_file_has_the_same_message(tmp_path: Path, content: bytes) -> No
             load(path, stream_from)
         messages.add(str(refusal.value))
     assert (len(messages), path.read_bytes()) == (1, content)
+
+
+def test_documents_that_all_differ(tmp_path: Path) -> None:
+    """If the VMs of a scale set differ in more than their names, only the first ones get patterns."""
+    region = a_region(instances=MAX_PATTERNS + 3)
+    for number, record in enumerate(list(region.world.vms)):
+        region.world.vms.put(replace(record, document={"name": record.name, "host": number}))
+    loaded = streamed(tmp_path, encode(region))
+    assert sum(isinstance(one.document, NamedDocument) for one in loaded.world.vms) == MAX_PATTERNS
+    assert list(loaded.world.vms) == list(region.world.vms)
+
+
+def test_searches_give_the_oldest_vm_first() -> None:
+    """Searches keep the order of creation for VMs that were loaded, or added before or after the first search."""
+    first, second, third, fourth = reversed(list(a_region(instances=4).world.vms))
+    index = VmIndex.of({one.key: one for one in (fourth, first)})
+    index.drop(fourth)
+    index.put(second)
+    assert index.with_prefix(ids_of, ["/"]) == [first, second]
+    index.put(third)
+    index.put(first)
+    assert index.with_prefix(ids_of, ["/"]) == [first, second, third]
 
 
 def test_nothing_is_appended_to_a_cut_line(tmp_path: Path) -> None:
