@@ -151,9 +151,12 @@ def write_holder(descriptor: int, holder: Holder, **more: str) -> None:
             **more,
         }
     )
+    # Emptying the file first would make ext4 wait for the disk: seconds for a thousand locks.
+    written = 0
     with suppress(OSError):
-        os.ftruncate(descriptor, 0)
-        os.pwrite(descriptor, text.encode(), 0)
+        written = os.pwrite(descriptor, text.encode(), 0)
+    with suppress(OSError):
+        os.ftruncate(descriptor, written)
 
 
 def read_holder(descriptor: int) -> str:

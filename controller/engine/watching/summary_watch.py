@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from providers.summary.interface import VmState, VmSummary
 
 SHORTEST_PAUSE_SECONDS = 2.0
+LOCKS_AT_ONCE = 25
 MAX_FAILURES = 3
 """After this many temporary failures in a row, VMs are listed instead of counted."""
 
@@ -92,6 +93,7 @@ class _Rounds:
             group.create_task(self._follow_leases())
             if self._lister is not None:
                 group.create_task(self._follow_tags(self._lister))
+            await self._let_edits_go_first()
             while True:
                 self._wake_up.clear()
                 rest = SHORTEST_PAUSE_SECONDS
@@ -100,6 +102,16 @@ class _Rounds:
                     # Half the interval, because a summary may be as old as the whole one.
                     rest = self._deps.budgets.wanted_resync / 2 - SHORTEST_PAUSE_SECONDS
                 await sleep_unless(self._wake_up, rest, self._deps.clock)
+
+    async def _let_edits_go_first(self) -> None:
+        """Wait until the specs have been read, and a moment for the passes over those that were edited meanwhile.
+
+        The first round takes the locks of all fleets and compares them, which would delay both.
+        """
+        store = self._deps.store
+        while not store.view().accepted:
+            await store.changed(store.version)
+        await sleep_unless(self._wake_up, SHORTEST_PAUSE_SECONDS, self._deps.clock)
 
     async def _follow_leases(self) -> None:
         changes = self._deps.fleet_lease.changes
@@ -139,6 +151,7 @@ class _Rounds:
 
     async def _round(self) -> float | None:
         """Read and compare all summaries. Return the shortest pause before the next round; None if none are needed."""
+        await self._take_locks()
         fleets = self._fleets()
         self._summaries.keep_only(frozenset(one.state.key for one in fleets))
         if not fleets:
@@ -151,6 +164,18 @@ class _Rounds:
         if any(one.result() for one in lists) or len(lists) < len(_by_subscription(fleets)):
             return SHORTEST_PAUSE_SECONDS
         return max(SHORTEST_PAUSE_SECONDS, backoff_seconds(self._failures, self._deps.rng.random()))
+
+    async def _take_locks(self) -> None:
+        """Check the leases that ``_fleets`` needs in slices, because the first check of a fleet opens its lock file."""
+        budgets = self._deps.budgets
+        crowded = budgets.crowded_scopes()
+        states = self._deps.store.view().fleets
+        keys = [one.key for one in states if one.accepted_spec.fleet and budgets.is_first(one.key)]
+        for number, key in enumerate(keys, start=1):
+            if budgets.scope(key) in crowded and budgets.is_held(key):
+                may_observe(self._deps.fleet_lease, key)
+                if number % LOCKS_AT_ONCE == 0:
+                    await asyncio.sleep(0)
 
     def _fleets(self) -> list[_Fleet]:
         budgets, lease = self._deps.budgets, self._deps.fleet_lease

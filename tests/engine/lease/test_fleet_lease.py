@@ -211,6 +211,15 @@ def test_released_host_lock_is_free(tmp_path: Path) -> None:
     assert second.take(KEY) is None
 
 
+def test_lock_file_names_only_its_last_holder(tmp_path: Path) -> None:
+    """Nothing of an earlier holder with a longer description remains in a lock file."""
+    earlier = HostLocks(tmp_path, Holder("them", "long" * 50, 4711, "run", "2026-11-21T12:00:00Z"))
+    assert earlier.take(KEY) is None
+    earlier.release()
+    assert HostLocks(tmp_path, THIS_PROCESS).take(KEY) is None
+    assert THIS_PROCESS.words in str(HostLocks(tmp_path, THIS_PROCESS).take(KEY))
+
+
 def test_deleted_lock_file_ends_the_pass(tmp_path: Path) -> None:
     """After its lock file was deleted, a process sends no more changes in this pass, and locks the fleet again for the next."""
     first, second = (NoLease(HostLocks(tmp_path, THIS_PROCESS)) for _ in range(2))
