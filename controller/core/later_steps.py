@@ -88,6 +88,9 @@ def is_complete(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
 
 def later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
     """Yield the creations and deletions of the passes that follow a plan."""
+    if _next_pass_at(fleet, observed, plan, is_long=False) is None and not _has_replacements(plan):
+        # The usual case, in which nothing below is needed.
+        return
     # What this process remembers of requests on their way is settled in later passes.
     memory = replace(memory, deleting_since=(), unanswered_deletes=(), half_open=())
     memory = replace(

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict[str, Pool]:
     """Return the pool of each VM by VM name. VMs that belong to no pool are missing."""
     by_name = {pool.name: pool for pool in fleet.pools}
-    tagged = {one.name: by_name[one.pool or ""] for one in members if (one.pool or "") in by_name}
+    tagged = {one.name: by_name[tag] for one in members if (tag := one.pool or "") in by_name}
     # The usual case.
     if len(tagged) == len(members):
         return tagged

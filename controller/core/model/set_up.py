@@ -56,8 +56,7 @@ def has_failed_extension(instance: Instance) -> bool:
 
 def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:
     """Whether a VM has had all extensions of its template."""
-    serial = serial_of(instance.name)
-    if known is None or serial is None:
+    if known is None or (serial := serial_of(instance.name)) is None:
         is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
         return is_old and not has_failed_extension(instance)
     return serial < known.below and serial not in known.pending
