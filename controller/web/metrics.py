@@ -46,7 +46,7 @@ _BY_FLEET = {
 """The counters of fleets, with their descriptions and labels."""
 
 _GAUGES = "gauges"
-_SLICE_FLEETS = 20
+_SLICE_FLEETS = 10
 _Values = tuple[str, ...]
 
 

@@ -238,7 +238,7 @@ def test_first_page_does_not_render_the_others() -> None:
 
 @pytest.mark.parametrize("path", ["/api/v1/fleets", "/api/v1/instances", "/metrics"])
 def test_other_tasks_run_during_a_long_answer(path: str) -> None:
-    """While a list of 100 fleets is rendered, no other task waits for more than 30% of the work, so probes are answered."""
+    """While a list of 100 fleets is rendered, no other task waits for more than 15% of the work, so probes are answered."""
 
     async def work(client: TestClient) -> list[int]:
         loop, marks = asyncio.get_running_loop(), [0]
@@ -253,7 +253,7 @@ def test_other_tasks_run_during_a_long_answer(path: str) -> None:
         return marks[:]
 
     marks = with_client(many_fleets(100, 30), work)
-    assert max(b - a for a, b in pairwise(marks)) < marks[-1] * 0.3
+    assert max(b - a for a, b in pairwise(marks)) < marks[-1] * 0.15
 
 
 def without_process(text: bytes) -> list[bytes]:

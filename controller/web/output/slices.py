@@ -10,8 +10,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-SLICE_VMS = 150
-"""The work between two pauses, as a number of VMs to describe: about 7 ms. A new connection waits for several slices."""
+SLICE_VMS = 75
+"""The work between two pauses, as a number of VMs to describe: about 4 ms. A new connection waits for several slices."""
 
 
 async def in_slices(items: Iterable[T], work: Callable[[T], int]) -> AsyncIterator[T]:
