@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
 def zone_is_down(scenario: Scenario, zone: str | None, at: float) -> bool:
     """Whether a zone is down at a given time; always False for None."""
-    outages = scenario.zone_outages
-    return bool(outages) and any(
-        one.zone == zone and one.since <= at < one.until for one in outages
+    return any(
+        outage.zone == zone and outage.since <= at < outage.until
+        for outage in scenario.zone_outages
     )
 
 

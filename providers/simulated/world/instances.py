@@ -161,7 +161,8 @@ def states(
     is_busy = record.updating_until > now or (record.extensions and extensions.is_busy(record, now))
     if is_busy and provisioning is ProvisioningState.SUCCEEDED:
         provisioning = ProvisioningState.UPDATING
-    return provisioning, PowerState.UNKNOWN if zone_is_down(scenario, record.zone, now) else power
+    is_down = scenario.zone_outages and zone_is_down(scenario, record.zone, now)
+    return provisioning, PowerState.UNKNOWN if is_down else power
 
 
 def shown(record: InstanceRecord, clock: VirtualClock, scenario: Scenario) -> Instance:
