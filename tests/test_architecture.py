@@ -28,6 +28,7 @@ CONTRACT = {
     "providers.middleware",
     "providers.clock_skew",
     "providers.correlation",
+    "providers.shielding",
     "providers.migration",
     "providers.monitoring",
     "providers.slots",
@@ -47,6 +48,7 @@ LEAVES = (
     "moved",
     "operations",
     "regions",
+    "shielding",
     "validation",
 )
 BELOW: dict[str, set[str]] = {

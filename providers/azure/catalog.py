@@ -18,6 +18,7 @@ from providers.azure.reading import COMPUTE_API, gather_limited
 from providers.base import Catalog, Quota, SizeFacts
 from providers.errors import ClockSkew, Forbidden, ProviderError, Transient
 from providers.moved import forward
+from providers.shielding import shield
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterable, Mapping
@@ -148,7 +149,7 @@ class SkuCatalog:
         """Wait for the sizes. All fleets of a location share one request."""
         self.start_reading(connection, *key)
         if (read := self._reading.get(key)) and not read.done():
-            await asyncio.shield(read)
+            await shield(read)
 
     async def _fetch_sizes(self, connection: Connection, key: _Key) -> None:
         now, (_, known) = connection.clock.elapsed, self._sizes.get(key, (0.0, None))

@@ -10,6 +10,7 @@ import asyncio
 from typing import TYPE_CHECKING, TypeVar
 
 from providers.middleware import Middleware
+from providers.shielding import shield
 from providers.simulated.provider import SimulatedProvider
 
 if TYPE_CHECKING:
@@ -111,7 +112,7 @@ class RealTimeProvider(Middleware):
             loop = asyncio.get_running_loop()
             self._saving = loop.create_future()
             loop.call_soon(self._write, self._save, self._saving)
-        await asyncio.shield(self._saving)
+        await shield(self._saving)
 
     def _write(self, save: Callable[[], None], saving: asyncio.Future[None]) -> None:
         self._saving = None

@@ -52,7 +52,8 @@ def ask(url: str, method: str = "GET", body: object = None) -> Answer:
                 response.status, content_type, "" if endless else response.read().decode()
             )
     except urllib.error.HTTPError as error:
-        return Answer(error.code, error.headers.get_content_type(), error.read().decode())
+        with error:
+            return Answer(error.code, error.headers.get_content_type(), error.read().decode())
 
 
 def wait_until(url: str, condition: Callable[[], bool]) -> None:

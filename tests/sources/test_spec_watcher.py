@@ -24,6 +24,7 @@ from controller.engine.system.host import Host
 from controller.sources.base import Revision, Snapshot, SourceReadError, SpecSource
 from controller.sources.files.plain_source import PlainSource
 from controller.sources.git.git_source import GitSource
+from providers.shielding import shield
 from tests.sources.source_setup import Repository, ScriptedClock, replace_link, spec, write
 from tests.sources.spec_recorder import (
     SpecRecorder,
@@ -279,7 +280,7 @@ def test_stop_waits_for_running_save(tmp_path: Path) -> None:
             if len(events) > before:
                 stop.set()
                 threads.append(asyncio.ensure_future(slow_disk()))
-                await asyncio.shield(threads[-1])
+                await shield(threads[-1])
             return result
 
         host, saves = Host(run_in_thread=run_in_thread), RecordedSaves(tmp_path)

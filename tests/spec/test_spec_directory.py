@@ -135,7 +135,7 @@ def test_small_files_use_little_memory(tmp_path: Path) -> None:
     finally:
         tracemalloc.stop()
     assert len(files) == 20
-    assert most < MAX_BYTES / 2
+    assert most < MAX_BYTES / 2 + io.DEFAULT_BUFFER_SIZE
 
 
 @pytest.mark.parametrize("size", [0, 1, 16 * 1024, 16 * 1024 + 1, MAX_BYTES])

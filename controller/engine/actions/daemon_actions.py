@@ -41,6 +41,7 @@ from controller.spec.yaml.edit import EditError
 from controller.spec.yaml.source import SourceFile
 from providers.base import ScaleSetRequest, TagChange
 from providers.errors import OutcomeUnknown, ProviderError
+from providers.shielding import shield
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -85,7 +86,7 @@ class DaemonActions:
             if proposal.by_hand or proposal.digest != confirmed:
                 raise PlanChangedError(proposal)
             # A client that disconnects must not leave a change without its record.
-            await asyncio.shield(self._write(proposal))
+            await shield(self._write(proposal))
             return proposal
 
     @asynccontextmanager

@@ -35,6 +35,7 @@ from controller.engine.audit.trail_files import (
 from controller.engine.audit.trail_lock import LOCK_TIMEOUT_SECONDS, locked
 from controller.engine.system.host import HOST
 from controller.formats.text import time_text
+from providers.shielding import shield
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -162,7 +163,7 @@ class Trail:
         self._waiting.append((body, future))
         if self._flush is None or self._flush.done():
             self._flush = asyncio.get_running_loop().create_task(self._write_waiting())
-        return await asyncio.shield(future)
+        return await shield(future)
 
     def record_later(self, body: Document) -> None:
         """Keep a record that cannot be written now. It is written before the next one."""

@@ -10,6 +10,8 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from providers.shielding import shield
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
@@ -44,7 +46,7 @@ class SharedReads(Generic[T]):
             # It can fail while no caller is waiting.
             task.add_done_callback(_has_failed)
             self._reads[key] = now, task
-        return await asyncio.shield(task)
+        return await shield(task)
 
     async def close(self) -> None:
         """Cancel the reads that have not ended."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 import urllib.error
 import urllib.request
@@ -27,13 +26,14 @@ def _page_with(url: str, name: str, words: str) -> str:
     with urllib.request.urlopen(f"{url}/events", timeout=30) as changes:  # noqa: S310 -- loopback
         for line in changes:
             if line.startswith(b"data:"):
-                with contextlib.suppress(
-                    urllib.error.HTTPError
-                ):  # the fleet is not on the pages yet
+                try:
                     with urllib.request.urlopen(f"{url}/fleets/{name}", timeout=10) as answer:  # noqa: S310 -- loopback
                         text: str = answer.read().decode()
-                    if words in text:
-                        return text
+                except urllib.error.HTTPError as error:  # the fleet is not on the pages yet
+                    error.close()
+                    continue
+                if words in text:
+                    return text
     raise AssertionError(f"no page with {words!r}")
 
 

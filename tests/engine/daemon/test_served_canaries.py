@@ -89,7 +89,8 @@ def answer(url: str) -> str:
             text = got.readline() if url.endswith("/events") else got.read()
             return f"{got.status}\n{got.headers}\n{text.decode()}"
     except urllib.error.HTTPError as error:
-        return f"{error.code}\n{error.headers}\n{error.read().decode()}"
+        with error:
+            return f"{error.code}\n{error.headers}\n{error.read().decode()}"
 
 
 def all_answers(url: str) -> dict[str, str]:

@@ -19,6 +19,7 @@ from controller.sources.snapshots import compile_revision, to_snapshot
 from controller.spec.compile import CompileCache, SpecSet
 from controller.spec.yaml.source import FileRefusedError, SourceFile
 from providers.middleware import Call, Change, Middleware
+from providers.shielding import shield
 from tests.harness.crashpoints.files import Disk
 from tests.harness.crashpoints.points import CrashInjector, Kind, Mode
 from tests.harness.simulation.event_loop import pass_time
@@ -69,7 +70,7 @@ class RequestTracer:
 
         on_its_way = start_task(None, travel())
         on_its_way.add_done_callback(_retrieve_exception)
-        found = await asyncio.shield(on_its_way)
+        found = await shield(on_its_way)
         self.injector.crash_if_due(process, point, Mode.AFTER)
         return found
 

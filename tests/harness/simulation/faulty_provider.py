@@ -16,6 +16,7 @@ from providers import clock_skew
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import ProviderError
 from providers.middleware import Call, Change, Middleware
+from providers.shielding import shield
 from providers.simulated.model import error_texts
 from tests.harness.simulation.change import Change as CheckedChange
 from tests.harness.simulation.event_loop import pass_time
@@ -122,7 +123,7 @@ class FaultyProvider(Middleware):
         start_task(None, self._deliver(change, action, answer))
         async with asyncio.timeout(TIMEOUT_SECONDS) as limit:
             try:
-                found = await asyncio.shield(answer)
+                found = await shield(answer)
             except TimeoutError:
                 raise
             except asyncio.CancelledError:
