@@ -18,6 +18,7 @@ import asyncio
 import selectors
 from contextvars import Context, copy_context
 from datetime import datetime
+from functools import partial
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, TypeVar, TypeVarTuple
 
@@ -37,6 +38,10 @@ STEPS_WITHOUT_TIME = 100_000
 _TIE = 1e-6
 """A random delay of up to this many seconds is added to each timer, so that timers for the same time fire in random
 order."""
+
+_UPDATE_CALL_GRAPH = getattr(asyncio.tasks, "_discard_awaited_by", None)
+"""A callback of ``gather`` in Python 3.14 that only serves debuggers. It is left out of the random order, so that a seed gives
+the same run in each version."""
 
 
 class DeadlockError(AssertionError):
@@ -104,6 +109,9 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         context: Context | None = None,
     ) -> _Call:
         """Run ``callback`` in the next iteration, in random order with the other callbacks of that iteration."""
+        if type(callback) is partial and callback.func is _UPDATE_CALL_GRAPH:
+            callback(*args)
+            return _Call()
         call = _Call((copy_context() if context is None else context, callback, args))
         self._ready.append(call)
         return call
