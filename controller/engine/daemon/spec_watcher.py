@@ -26,6 +26,7 @@ from controller.engine.daemon.last_good_specs import texts_of
 from controller.engine.system.clock import sleep_unless
 from controller.engine.system.host import HOST
 from controller.sources.base import SourceErrorCode, SourceReadError, parse_revision
+from providers.shielding import shield
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -219,7 +220,7 @@ class SpecWatcher:
             self._unsaved.clear()
             # Cancelling does not stop the thread, and two threads must not write the file at the same time.
             self._saving = asyncio.ensure_future(self._save())
-            await asyncio.shield(self._saving)
+            await shield(self._saving)
 
     async def _save(self) -> None:
         """Save the accepted specs for the next process. After an error ``_save_changes`` tries again."""
