@@ -2,12 +2,16 @@
 # Packages are installed into .venv from hash-locked requirements. Only python3, make and git have to be present.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
-PYTHON ?= python3
+ifndef PYTHON
+PYTHON := python3
+DEVELOPMENT_PYTHON = $$(tests/harness/newest_python.sh "$(abspath .python)")
+endif
 VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 RUNTIME_STAMP := $(VENV)/.runtime
 WORKERS ?= 2
+OLDEST_VENV ?= .venv-oldest
 FUZZ_VENV ?= .venv-fuzz
 MUTANTS_VENV ?= .venv-mutants
 MODULES ?=
@@ -16,13 +20,15 @@ SEEDS ?= 1000
 FIRST ?= 0
 # The fast tests: no processes, no long simulations, and not the tests of the test tools.
 FAST := -m 'not slow' --ignore=tests/harness
+# Slow tests whose results depend most on the version of Python.
+BY_VERSION := tests/cli/test_start_up.py tests/released tests/harness/simulation/test_coverage.py
 DAYS ?= 365
 
 # Without cached bytecode each start of evenkeel takes a second longer, and the tests start it hundreds of times.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test thorough check fast lint types format schema golden simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale lock clean fuzz mutants
+.PHONY: help demo test oldest thorough check fast lint types format schema golden simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale lock clean fuzz mutants
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -30,12 +36,14 @@ help: ## list the targets
 $(RUNTIME_STAMP): requirements.lock pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 	  || { echo "evenkeel needs Python 3.11 or newer; try: make PYTHON=python3.12" >&2; exit 1; }
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
+	@test -x $(BIN)/python || "$(or $(VENV_PYTHON),$(PYTHON))" -m venv $(VENV)
 	@echo "installing evenkeel's packages into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $@
 
+# `make demo` downloads no Python. An environment that exists keeps its own.
+$(STAMP): VENV_PYTHON = $(DEVELOPMENT_PYTHON)
 $(STAMP): $(RUNTIME_STAMP) requirements-dev.lock
 	@echo "installing development tools into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements-dev.lock
@@ -66,6 +74,11 @@ etcd: $(RUNTIME_STAMP) ## unpack etcd into .venv, for the test of a quorum datab
 # Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
 test: $(STAMP) browser prometheus etcd ## run all tests (8 to 17 minutes on two cores)
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
+
+oldest: ## run the fast tests, and those of the program's start and of released files, with python3 instead of 3.14
+	@$(MAKE) --no-print-directory PYTHON=$(PYTHON) VENV=$(OLDEST_VENV) $(OLDEST_VENV)/.installed
+	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
+	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q -m slow $(BY_VERSION)
 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
@@ -163,4 +176,4 @@ lock: ## update the locked requirements (needs uv)
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group mutants pyproject.toml -c requirements-dev.lock -o requirements-mutants.lock
 
 clean: ## delete environments and generated files
-	@rm -rf $(VENV) .venv-az $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist
+	@rm -rf $(VENV) .python $(OLDEST_VENV) .venv-az $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist

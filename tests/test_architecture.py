@@ -302,6 +302,7 @@ def test_core_has_no_side_effects() -> None:
         one.at(node.lineno, ast.unparse(node)[:60])
         for one in PRODUCT
         if package(one.name) == "controller.core"
+        and re.search(r"\b(global|print|open|input|exec|eval|__import__)\b", one.text)
         for node in one.nodes
         if isinstance(node, ast.Global)
         or (
@@ -356,8 +357,8 @@ def test_packages_have_no_cycles() -> None:
             module = module.rpartition(".")[0]
         return module
 
+    known = {one.name for one in PRODUCT}
     for one in PRODUCT:
-        known = {other.name for other in PRODUCT}
         for found in imports_of(one):
             target = found.module if found.module in known else found.module.rpartition(".")[0]
             needs[folder_of(one.name)] |= {folder_of(target)} - {folder_of(one.name)}
@@ -456,7 +457,7 @@ def test_one_clock() -> None:
     wrong = [
         one.at(node.lineno, spelled(node.func))
         for one in PRODUCT
-        if one.name != CLOCK
+        if one.name != CLOCK and re.search(r"\b(time|date|datetime)\b\W*\.", one.text)
         for node in one.nodes
         if isinstance(node, ast.Call) and CLOCK_READS.match(spelled(node.func))
     ]

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 
 from providers.azure_errors import AZURE_ERRORS
-from tests.harness.source_files import Source, constants, sources, spelled
+from tests.harness.source_files import Source, constants, sources, spelled, statements
 
 PRODUCT = sources("controller", "providers")
 TESTS = sources("tests")
@@ -64,7 +64,7 @@ def test_azure_codes_stay_with_providers() -> None:
     wrong = [
         one.at(line, value)
         for one in PRODUCT
-        if one.name.startswith("controller")
+        if one.name.startswith("controller") and any(code in one.text for code in codes)
         for line, value in constants(one.tree)
         if value in codes
     ]
@@ -104,7 +104,7 @@ def faults_of(one: Source) -> Iterator[str]:
 def cases_of(one: Source) -> Iterator[ast.FunctionDef]:
     return (
         node
-        for node in one.nodes
+        for node in statements(one.tree)
         if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")
     )
 

@@ -85,6 +85,14 @@ def constants(tree: ast.Module) -> Iterator[tuple[int, str]]:
             yield node.lineno, node.value
 
 
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the statements in a tree, however deeply nested. That is much faster than visiting its expressions too."""
+    for name in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, name, ()):
+            yield child
+            yield from statements(child)
+
+
 def spelled(node: ast.AST) -> str:
     """Return the source text of an expression. Dotted names, the usual case, do not need the slow ``ast.unparse``."""
     names: list[str] = []
