@@ -3,7 +3,8 @@
 Directories are watched individually and not recursively, so that watching the parents of links is
 cheap. A watch stops working without an error when its directory is deleted and created again.
 Therefore the inodes of the directories are compared at every event and every few seconds, and if
-they differ, new watches are created.
+they differ, new watches are created. So they are if a watched directory is reported as deleted,
+because its successor often has the same inode.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
-from watchfiles import awatch
+from watchfiles import Change, awatch
 
 from controller.sources.base import OnlyEntry
 from controller.sources.threads import run_in_thread
@@ -83,7 +84,9 @@ class Watch:
                 recursive=False,
             ):
                 self.problem = ""
+                deleted = {Path(path) for change, path in changes if change is Change.deleted}
                 differs = await run_in_thread(self._existing_directories) != directories
+                differs = differs or _includes_watched(deleted, directories)
                 if differs or any(_matters(Path(path), directories) for _, path in changes):
                     self._on_hint()
                 if differs:
@@ -105,6 +108,10 @@ class Watch:
 
 def _directory_of(watched: Path | OnlyEntry) -> Path:
     return watched.path.parent if isinstance(watched, OnlyEntry) else watched
+
+
+def _includes_watched(paths: set[Path], directories: _Directories) -> bool:
+    return bool(paths) and any(_directory_of(one).absolute() in paths for one in directories)
 
 
 def _matters(changed: Path, directories: _Directories) -> bool:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -76,6 +79,41 @@ def test_log_beside_specs_starts_no_reading(tmp_path: Path, moved: str) -> None:
         assert hints.empty()
         (tmp_path / moved).rename(tmp_path / "app" / "old" if "/" in moved else tmp_path / "old")
         await hints.get()
+        watching.cancel()
+
+    asyncio.run(asyncio.wait_for(scenario(), 20))
+
+
+def create_again(directory: Path) -> None:
+    """Delete a directory and create it again. On ext4 it gets the same inode."""
+    shutil.rmtree(directory)
+    write(directory / "a.yaml", spec("a", 1))
+
+
+def move_and_return(directory: Path) -> None:
+    """Rename a directory, and undo that."""
+    directory.rename(directory.with_name("old")).rename(directory)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("replace", [create_again, move_and_return])
+@pytest.mark.parametrize("folder", ["specs", "specs/team"])
+def test_edit_in_replaced_directory_is_noticed(
+    tmp_path: Path, folder: str, replace: Callable[[Path], None]
+) -> None:
+    """After a directory was replaced by one with the same inode, an edit in it causes a notification."""
+    path = write(tmp_path / folder / "a.yaml", spec("a", 1))
+    source = PlainSource(str(tmp_path / "specs"), ScriptedClock())
+
+    async def scenario() -> None:
+        hinted = asyncio.Event()
+        watching = asyncio.ensure_future(Watch(source.watched, hinted.set).run())
+        # A new watch begins with a notification, which could be taken for that of the first edit.
+        for step in (partial(replace, path.parent), *[path.touch] * 3):
+            await hinted.wait()
+            hinted.clear()
+            step()
+        await hinted.wait()
         watching.cancel()
 
     asyncio.run(asyncio.wait_for(scenario(), 20))
