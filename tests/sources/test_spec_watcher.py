@@ -23,7 +23,9 @@ from controller.engine.system.clock import WallClock
 from controller.engine.system.host import Host
 from controller.sources.base import Revision, Snapshot, SourceReadError, SpecSource
 from controller.sources.files.plain_source import PlainSource
+from controller.sources.files.spec_files import load_specs
 from controller.sources.git.git_source import GitSource
+from controller.spec.compile import CompileCache
 from providers.shielding import shield
 from tests.sources.source_setup import Repository, ScriptedClock, replace_link, spec, write
 from tests.sources.spec_recorder import (
@@ -399,3 +401,40 @@ def test_unwritable_state_directory_is_reported(tmp_path: Path) -> None:
             assert any("cannot be saved" in one for one in watcher.problems)
 
     run_test(scenario())
+
+
+@pytest.mark.parametrize("lost", ["a", "b"])
+def test_saved_fleets_keep_own_first_boot_files(tmp_path: Path, lost: str) -> None:
+    """If one of two fleets in a file has lost its first-boot file, both still have their last valid spec after a restart."""
+    specs, state = tmp_path / "specs", tmp_path / "state"
+    texts = [spec(name) + f"    userData: {{file: {name}.sh}}\n" for name in "ab"]
+    write(specs / "both.yaml", "---\n".join(texts))
+    for name in "ab":
+        write(specs / f"{name}.sh", f"echo {name}\n")
+
+    async def digests(frozen: dict[str, str]) -> tuple[list[str | None], tuple[str, ...]]:
+        source = PlainSource(str(specs), ScriptedClock())
+        async with watching_specs([source], last_good=LastGoodSpecs(state)) as (watcher, recorder):
+            now = await recorder.until(lambda now: freeze_reasons(now) == frozen)
+            return [one.digest for one in now.specs], watcher.problems
+
+    before = run_test(digests({}))
+    (specs / f"{lost}.sh").unlink()
+    assert [run_test(digests({lost: "SpecBroken"})) for _ in range(2)] == [before, before]
+
+
+def test_restart_reads_edited_first_boot_file(tmp_path: Path) -> None:
+    """A saved spec is not taken over if only its first-boot file was edited while no daemon ran."""
+    text = spec("a") + "    userData: {file: a.sh}\n"
+    specs = write(tmp_path / "specs" / "a.yaml", text).parent
+
+    async def check() -> None:
+        saved = CompileCache()
+        source = PlainSource(str(specs), ScriptedClock(), saved=saved)
+        async with watching_specs([source], last_good=LastGoodSpecs(tmp_path, saved)) as (_, found):
+            (one,) = (await found.until(lambda now: not freeze_reasons(now))).specs
+        assert one.digest == load_specs([str(specs)]).fleets[0].spec_digest
+
+    for word in ("old", "new"):
+        write(specs / "a.sh", f"echo {word}\n")
+        run_test(check())

@@ -32,7 +32,7 @@ from controller.spec.yaml.source import SourceFile
 from providers.private_files import open_private
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Hashable, Iterable, Iterator, Mapping
     from datetime import datetime
     from pathlib import Path
 
@@ -273,11 +273,12 @@ class _Compiled:
 
     def __init__(self, cache: CompileCache) -> None:
         self._cache = cache
-        self._known: dict[tuple[str, bytes], dict[TextKey, Fleet]] = {}
+        self._known: dict[Hashable, dict[TextKey, Fleet]] = {}
 
     def fleet(self, text: SpecText, key: str, digest: str) -> Fleet | None:
         """Return the fleet with this key, if its spec still compiles to the same digest."""
-        file = (text.path, text.content)
+        # A frozen fleet may have older first-boot files or defaults than the others in its file.
+        file = (text.path, text.content, frozenset(text.referenced.items()))
         if file not in self._known:
             self._known[file] = dict(self._compile(text))
         return self._known[file].get((key, digest))
