@@ -104,12 +104,13 @@ class _Rounds:
                 await sleep_unless(self._wake_up, rest, self._deps.clock)
 
     async def _let_edits_go_first(self) -> None:
-        """Wait until the specs have been read, and a moment for the passes over those that were edited meanwhile.
+        """Wait until specs have been read, and a moment for the passes over those that were edited meanwhile.
 
         The first round takes the locks of all fleets and compares them, which would delay both.
         """
         store = self._deps.store
-        while not store.view().accepted:
+        # One source that is still being written must not keep the fleets of the others unwatched.
+        while not (store.view().accepted or any(map(_is_read, store.view().fleets))):
             await store.changed(store.version)
         await sleep_unless(self._wake_up, SHORTEST_PAUSE_SECONDS, self._deps.clock)
 
@@ -308,6 +309,10 @@ def _by_subscription(fleets: Sequence[_Fleet]) -> dict[str, list[_Fleet]]:
     for one in fleets:
         found.setdefault(one.spec.ref.subscription.lower(), []).append(one)
     return found
+
+
+def _is_read(state: FleetState) -> bool:
+    return state.accepted_spec.is_read
 
 
 def _has_own_schedule(fleet: _Fleet) -> bool:

@@ -78,3 +78,16 @@ def test_locks_are_taken_in_slices() -> None:
     marks = run_daemon(script, counter.provider, resync=RESYNC, fleet_lease=lease)[1]
     assert marks[-1] == len(FLEETS)
     assert max(after - before for before, after in pairwise(marks)) == LOCKS_AT_ONCE
+
+
+def test_unread_source_does_not_delay_the_summary() -> None:
+    """While one source is still being written after a restart, the VMs of the fleets of the others are counted."""
+    counter = Counter(with_empty_sets(FLEETS))
+
+    async def script(setup: DaemonSetup) -> int:
+        start_watch(setup, counter)
+        setup.daemon.accept(accepted_specs(accepted_spec(FLEETS[0], UNREAD), *FLEETS[1:]))
+        await setup.clock.sleep(3)
+        return counter.calls
+
+    assert run_daemon(script, counter.provider, resync=RESYNC)[1] == 1
