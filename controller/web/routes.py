@@ -43,14 +43,21 @@ class ServerContext:
     actions: ActionSetup | None = None
 
 
+def pages_of(context: ServerContext) -> StatusPages:
+    """Return the status page of a daemon."""
+    clocks = context.clock, context.monotonic_clock
+    return StatusPages(context.store, *clocks, context.pace, context.deletions, context.offers)
+
+
 def routes_of(
-    context: ServerContext, descriptions: DescriptionSource, metrics: Metrics
+    context: ServerContext,
+    descriptions: DescriptionSource,
+    metrics: Metrics,
+    pages: StatusPages | None = None,
 ) -> tuple[web.RouteDef, ...]:
     """Return the routes of health checks, API, descriptions, metrics, status page and, if they are on, its actions."""
     store, clock = context.store, context.clock
-    pages = StatusPages(
-        store, clock, context.monotonic_clock, context.pace, context.deletions, context.offers
-    )
+    pages = pages or pages_of(context)
     return (
         *health_routes(store, context.liveness),
         *api_routes(store, clock),

@@ -76,6 +76,7 @@ class StatusPages:
         self._cache: dict[tuple[str, ...], _CachedPage] = {}
         self._streams = 0
         self._is_compiled = False
+        self._compiling = asyncio.Lock()
 
     def routes(self) -> Sequence[web.RouteDef]:
         """Return all routes."""
@@ -92,10 +93,15 @@ class StatusPages:
         """Return a page of an action. It is for one person, and is not kept."""
         return self._pages.action(template, self._shared.view, self._clock.now, **values)
 
+    async def prepare(self) -> None:
+        """Compile the templates of the start page, unless that was done. Other tasks run meanwhile."""
+        async with self._compiling:
+            if not self._is_compiled:
+                await asyncio.to_thread(self._pages.compile_templates)
+                self._is_compiled = True
+
     async def _index(self, request: web.Request) -> web.Response:
-        if not self._is_compiled:
-            await asyncio.to_thread(self._pages.compile_templates)
-            self._is_compiled = True
+        await self.prepare()
         query, status, page = _query(request), _query(request, "status"), _page_number(request)
         response = self._page(
             request,

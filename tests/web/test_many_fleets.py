@@ -6,6 +6,7 @@ import asyncio
 import gzip
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cache
 from itertools import pairwise
@@ -16,13 +17,14 @@ from aiohttp.test_utils import TestClient, TestServer
 from prometheus_client.openmetrics.exposition import generate_latest
 
 from controller.cli.inspect.daemon_client import PAGE_ITEMS
-from controller.cli.polling.rendered_ahead import render_changed
+from controller.cli.polling.rendered_ahead import INTERVAL_SECONDS, keep_rendered, render_changed
 from controller.core.desired.accepted_specs import AcceptedSpecs, Freeze, FreezeReason
 from controller.web.api import api_routes, fleet_item, instance_items
 from controller.web.fleet_pages import PAGE_FLEETS
 from controller.web.metrics import Metrics, MetricsSnapshot, metrics_routes
 from controller.web.pages import Pages
 from controller.web.server import application
+from controller.web.status_pages import StatusPages
 from tests.cli.command_line import Shell
 from tests.harness.builders import NOW
 from tests.harness.call_counts import count_calls, counting_calls
@@ -216,6 +218,54 @@ def test_fleets_are_rendered_ahead() -> None:
     asyncio.run(render_changed(warm.store))
     first, second = calls_of(cold, "/api/v1/fleets", 2)
     assert calls_of(warm, "/api/v1/fleets", 1)[0] < second + (first - second) / 5
+
+
+class CountingThreads(ThreadPoolExecutor):
+    """Counts the calls that are made in its threads."""
+
+    calls = 0
+
+    def submit(self, work: Callable[[], object], /) -> Any:
+        def counted() -> None:
+            self.calls += count_calls(work)
+
+        return super().submit(counted)
+
+
+@pytest.mark.slow(seconds=2)
+def test_start_page_is_prepared_when_ready() -> None:
+    """Templates are compiled in a thread once the daemon is ready, so that the first page takes little more than a later one."""
+    setup, threads = many_fleets(20, 20), CountingThreads()
+    clock = SteppedClock(setup)
+    pages = StatusPages(setup.store, clock, clock)
+
+    async def rounds(count: int) -> int:
+        end = clock.elapsed + count * INTERVAL_SECONDS
+        while clock.elapsed < end:  # noqa: ASYNC110 -- the clock does not wait
+            await asyncio.sleep(0)
+        return threads.calls
+
+    async def request(client: TestClient) -> int:
+        await clock.sleep(1)
+        before = threads.calls
+        with counting_calls() as calls:
+            assert "All 20 fleets" in await (await client.get("/")).text()
+        return calls[0] + threads.calls - before
+
+    async def run() -> None:
+        asyncio.get_running_loop().set_default_executor(threads)
+        setup.store.set_readiness("no lease", waits_for_passes=False)
+        rendering = asyncio.create_task(keep_rendered(setup.store, pages, clock))
+        assert await rounds(3) == 0
+        setup.store.set_readiness("", waits_for_passes=False)
+        compilation = await rounds(3)
+        rendering.cancel()
+        await render_changed(setup.store)
+        async with TestClient(TestServer(application(pages.routes()))) as client:
+            first, second = await request(client), await request(client)
+        assert first < second * 1.5 < compilation
+
+    asyncio.run(run())
 
 
 def test_reading_of_specs_renders_no_fleet_again() -> None:

@@ -58,7 +58,7 @@ from controller.web.actions.action_pages import ActionSetup
 from controller.web.actions.offers import Offers
 from controller.web.allowed_hosts import AllowedHosts
 from controller.web.metrics import Metrics, MetricsSnapshot
-from controller.web.routes import ServerContext, routes_of
+from controller.web.routes import ServerContext, pages_of, routes_of
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
 from providers.base import ScaleSetLister
 
@@ -79,6 +79,7 @@ if TYPE_CHECKING:
     from controller.sources.base import SpecSource
     from controller.spec.compile import CompileCache
     from controller.web.actions.identity import Access
+    from controller.web.status_pages import StatusPages
 
 _LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
 
@@ -194,7 +195,7 @@ class _Run:
         )
         inbox = self._inbox()
         service, metrics = self._service(log, inbox)
-        server = await self._serve(service, metrics)
+        server, pages = await self._serve(service, metrics)
         self._listen_to_signals(service)
         sources = self._sources(service.saved_specs)
         async with contextlib.AsyncExitStack() as running:
@@ -203,7 +204,7 @@ class _Run:
                 running.push_async_callback(notices.stop)
             if notifying := self._notify(service, log):
                 running.callback(notifying.cancel)
-            rendering = keep_rendered(service.store, self.composition.monotonic_clock)
+            rendering = keep_rendered(service.store, pages, self.composition.monotonic_clock)
             running.callback(asyncio.create_task(rendering).cancel)
             completed = await service.run(sources, self._stop)
         return self._code(completed=completed)
@@ -309,7 +310,7 @@ class _Run:
             code = FAILURE_CODES.get(error.verdict, Exit.ERROR)
             raise CommandError(str(error), code=code) from error
 
-    async def _serve(self, service: Service, metrics: Metrics) -> StatusServer:
+    async def _serve(self, service: Service, metrics: Metrics) -> tuple[StatusServer, StatusPages]:
         host, port = self.request.listen
         shown = ServerContext(
             service.store,
@@ -327,7 +328,8 @@ class _Run:
             if access
             else None,
         )
-        routes = routes_of(shown, ServedDescriptions(), metrics)
+        pages = pages_of(shown)
+        routes = routes_of(shown, ServedDescriptions(), metrics, pages)
         try:
             server = await StatusServer.start(host, port, routes, self._server_settings())
         except OSError as error:
@@ -344,7 +346,7 @@ class _Run:
             message(
                 "evenkeel: warning: the server has no HTTPS; send tokens only through an HTTPS proxy"
             )
-        return server
+        return server, pages
 
     def _server_settings(self) -> ServerSettings:
         """Allow also the machine's own name, and use a quarter of the file descriptors at most."""

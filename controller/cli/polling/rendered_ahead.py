@@ -12,16 +12,19 @@ from controller.web.output.slices import SLICE_VMS, in_slices
 if TYPE_CHECKING:
     from controller.engine.daemon.state_store import StateStore
     from controller.engine.system.clock import MonotonicClock
+    from controller.web.status_pages import StatusPages
 
 INTERVAL_SECONDS = 10.0
 MANY_FLEETS = 100
 """Fewer fleets are rendered quickly enough at the first request."""
 
 
-async def keep_rendered(store: StateStore, clock: MonotonicClock) -> None:
-    """Render the fleets that have changed, again and again until cancelled."""
+async def keep_rendered(store: StateStore, pages: StatusPages, clock: MonotonicClock) -> None:
+    """Prepare the start page once the daemon is ready, and render the fleets that have changed, until cancelled."""
     while True:
         await clock.sleep(INTERVAL_SECONDS)
+        if store.view().ready:
+            await pages.prepare()
         if len(store.view().fleets) >= MANY_FLEETS:
             await render_changed(store)
 
