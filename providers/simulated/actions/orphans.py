@@ -9,16 +9,20 @@ from providers.base import OrphanedResource, OrphanKind, SingleDelete
 from providers.documents import mapping_in
 from providers.simulated.actions import deletions
 from providers.simulated.model import error_texts, locks
+from providers.simulated.model.vm_index import stem_of
 from providers.simulated.world import attachments
 from providers.simulated.world.events import with_tag_changes
 from providers.simulated.world.resources import addresses_of, is_disk, is_nic, is_os_disk
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
 
     from providers.base import OrphanQuery, ScaleSetRef, SweepOperation
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.model.records import InstanceRecord, OrphanRecord
     from providers.simulated.world.world import World
+
+NARROW_FROM_VMS = 500
+"""With a NIC and a disk each, these fill a page of Azure's list."""
 
 _TYPES = (
     "Microsoft.Network/networkInterfaces",
@@ -29,24 +33,47 @@ _TYPES = (
 
 def search(world: World, ref: ScaleSetRef, wanted: OrphanQuery) -> tuple[OrphanedResource, ...]:
     """The NICs, disks and public IP addresses that were requested and exist."""
-    prefixes = wanted.named or [
-        f"{ref.resource_group_id}/providers/{kind}/{wanted.prefix}" for kind in _TYPES
-    ]
-    users = world.vms.with_prefix(attachments.ids_of, prefixes)
-    existing = {one.id.lower(): one for one in _all(world, ref, users)}
     if wanted.named:
         owners = {key.lower(): owner for key, owner in wanted.named.items()}
+        left = [world.orphans[key] for key in owners if key in world.orphans]
+        existing = _existing(world, ref, tuple(owners), left)
         return tuple(
             _confirmed(world, existing[key], world.vms.find(ref, owner))
             for key, owner in owners.items()
             if key in existing
         )
-    prefix = wanted.prefix.lower()
+    names = _prefixes(world, wanted)
+    group = f"{ref.resource_group_id}/providers"
+    ids = tuple(f"{group}/{kind}/{name}".lower() for kind in _TYPES for name in names)
+    left = [one for key, one in world.orphans.items() if key.startswith(names, key.rfind("/") + 1)]
     return tuple(
         OrphanedResource(one.id, one.kind, one.tags)
-        for one in existing.values()
-        if one.name.lower().startswith(prefix)
+        for one in _existing(world, ref, ids, left).values()
+        if one.name.lower().startswith(names)
     )
+
+
+def _prefixes(world: World, wanted: OrphanQuery) -> tuple[str, ...]:
+    """What the listed names begin with, in lower case. In a large region, no fleet gets the resources of all others."""
+    if wanted.prefix or not wanted.likely_prefixes or len(world.vms) < NARROW_FROM_VMS:
+        return (wanted.prefix.lower(),)
+    found = {one.lower() for one in wanted.likely_prefixes}
+    if owner := wanted.owner:
+        found |= world.vms.stems_with_tag(owner)
+        found |= {stem_of(one.id) for one in world.orphans.values() if owner in one.tags.values()}
+    return tuple(found)
+
+
+def _existing(
+    world: World, ref: ScaleSetRef, prefixes: tuple[str, ...], left: Iterable[OrphanRecord]
+) -> dict[str, OrphanedResource]:
+    """The resources of the VMs that have an id with one of the prefixes, and ``left``, by id in lower case."""
+    users = (
+        record
+        for record in world.vms.possible_owners(ref, {one.rpartition("/")[2] for one in prefixes})
+        if any(one.lower().startswith(prefixes) for one in attachments.ids_of(record))
+    )
+    return {one.id.lower(): one for one in _all(world, ref, users, left)}
 
 
 def _confirmed(
@@ -78,11 +105,11 @@ def tag(world: World, orphan: str, tags: Mapping[str, str | None]) -> None:
     world.changes += 1
 
 
-def _all(world: World, ref: ScaleSetRef, users: list[InstanceRecord]) -> Iterator[OrphanedResource]:
-    """The NICs, disks and public IP addresses in the resource group that these VMs use, and those that no VM uses."""
+def _all(
+    world: World, ref: ScaleSetRef, users: Iterable[InstanceRecord], left: Iterable[OrphanRecord]
+) -> Iterator[OrphanedResource]:
+    """The NICs, disks and public IP addresses that these VMs use, and those of ``left`` that are in the resource group."""
     for record in users:
-        if record.ref.resource_group_id.lower() != ref.resource_group_id.lower():
-            continue
         for part in record.resources:
             tags = {} if is_nic(part.id) else dict(record.tags)
             kind = _kind(part.id)
@@ -95,7 +122,7 @@ def _all(world: World, ref: ScaleSetRef, users: list[InstanceRecord]) -> Iterato
             yield OrphanedResource(
                 address, OrphanKind.ADDRESS, used_by=nic, deleted_with_nic=deleted
             )
-    for orphan in world.orphans.values():
+    for orphan in left:
         if locks.covers(ref.resource_group_id, orphan.id):
             used = orphan.used_by if (orphan.used_by or "").lower() in world.orphans else None
             created_at = None if orphan.created_at is None else world.clock.at(orphan.created_at)

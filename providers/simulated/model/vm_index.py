@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import sys
 from bisect import bisect_left, insort
 from collections import defaultdict
 from dataclasses import dataclass, field
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
 
     IdsOf: TypeAlias = Callable[[InstanceRecord], Iterable[str]]
     """Returns ARM ids that are related to a VM. They may depend on its ``document`` and its ``resources``."""
+
+_LAST_LETTER = chr(0x10FFFF)
+_STEM = re.compile(r"[^_]*-(?=\d{6})|[^_]*")
 
 
 @dataclass(slots=True)
@@ -41,6 +46,10 @@ class VmIndex:
         self._members: defaultdict[str, dict[str, None]] = defaultdict(dict)
         # Sorted pairs of a related id and the key of its VM. Each list is built when it is first searched.
         self._related: dict[IdsOf, list[tuple[str, str]]] = {}
+        # The keys, sorted. None until the first search by name.
+        self._sorted: list[str] | None = None
+        # The stems of the names of disks, by the values of their VMs' tags. None until it is first searched.
+        self._stems: defaultdict[str, set[str]] | None = None
         # The order of the VMs. Only these searches need it, so it is empty until the first.
         self._numbers: dict[str, int] = {}
         self._added = 0
@@ -87,9 +96,13 @@ class VmIndex:
             self._added += 1
             if self._related:
                 self._numbers[key] = self._added
+            if self._sorted is not None:
+                insort(self._sorted, key)
             self._members[record.ref.id.lower()][key] = None
             self.usage.add(record, 1)
         self._by_key[key] = record
+        if self._stems is not None:
+            _add_stems(self._stems, record)
         if self.changes is not None:
             self.changes.put[key] = None
         if (
@@ -105,6 +118,8 @@ class VmIndex:
         self._relate(key, self._by_key.pop(key), None)
         del self._members[record.ref.id.lower()][key]
         self._numbers.pop(key, None)
+        if self._sorted is not None:
+            del self._sorted[bisect_left(self._sorted, key)]
         self.usage.add(record, -1)
         if self.changes is not None:
             self.changes.put.pop(key, None)
@@ -138,7 +153,7 @@ class VmIndex:
 
     def with_prefix(self, ids_of: IdsOf, prefixes: Iterable[str]) -> list[InstanceRecord]:
         """The VMs with a related id that begins with one of the prefixes, oldest first."""
-        return self._oldest_first(vm for one in prefixes for _, vm in self.scan(ids_of, one))
+        return self._oldest_first(vm.key for one in prefixes for _, vm in self.scan(ids_of, one))
 
     def with_id(self, ids_of: IdsOf, resource_id: str) -> list[InstanceRecord]:
         """The VMs that are related to this resource, oldest first."""
@@ -146,12 +161,36 @@ class VmIndex:
         for related, record in self.scan(ids_of, wanted):
             if related != wanted:
                 break
-            found.append(record)
+            found.append(record.key)
         return self._oldest_first(found)
 
-    def _oldest_first(self, records: Iterable[InstanceRecord]) -> list[InstanceRecord]:
-        keys = {record.key for record in records}
-        return [self._by_key[key] for key in sorted(keys, key=self._numbers.__getitem__)]
+    def possible_owners(self, ref: ScaleSetRef, prefixes: Iterable[str]) -> list[InstanceRecord]:
+        """The VMs of the resource group that may own a NIC, disk or address whose name has one of the prefixes, oldest first.
+
+        Nearly all these names begin with the name of their VM. So only the others are indexed, and no document is read.
+        """
+        if self._sorted is None:
+            self._sorted = sorted(self._by_key)
+        keys: set[str] = set()
+        for prefix in prefixes:
+            start = ref.instance_id(prefix).lower()
+            keys.update(record.key for _, record in self.scan(_other_names, start))
+            first, last = (bisect_left(self._sorted, one) for one in (start, start + _LAST_LETTER))
+            keys.update(self._sorted[first:last])
+            shorter = (start[:-cut] for cut in range(1, len(prefix) + 1))
+            keys.update(self._by_key.keys() & shorter)
+        return self._oldest_first(keys)
+
+    def stems_with_tag(self, value: str) -> frozenset[str]:
+        """The ``stem_of`` each disk whose VM has this value in a tag. Those of VMs that had it may be among them."""
+        if self._stems is None:
+            self._stems = defaultdict(set)
+            for record in self._by_key.values():
+                _add_stems(self._stems, record)
+        return frozenset(self._stems.get(value, ()))
+
+    def _oldest_first(self, keys: Iterable[str]) -> list[InstanceRecord]:
+        return [self._by_key[key] for key in sorted(set(keys), key=self._numbers.__getitem__)]
 
     def _relate(self, key: str, before: InstanceRecord | None, now: InstanceRecord | None) -> None:
         for ids_of, pairs in self._related.items():
@@ -160,6 +199,28 @@ class VmIndex:
                 del pairs[bisect_left(pairs, (one, key))]
             for one in new - old:
                 insort(pairs, (one, key))
+
+
+def stem_of(resource_id: str) -> str:
+    """What the names of similar resources begin with, in lower case: ``web-`` for ``web-000001_OsDisk_1``."""
+    found = _STEM.match(resource_id.rpartition("/")[2].lower())
+    return sys.intern(found[0]) if found else ""
+
+
+def _add_stems(stems: defaultdict[str, set[str]], record: InstanceRecord) -> None:
+    for part in record.resources:
+        if "/networkinterfaces/" not in part.id.lower():
+            stem = stem_of(part.id)
+            for value in record.tags.values():
+                stems[value].add(stem)
+
+
+def _other_names(record: InstanceRecord) -> Iterator[str]:
+    """The names of a VM's NICs and disks that do not begin with its own, each as the id of a VM of that name."""
+    for part in record.resources:
+        name = part.id.rpartition("/")[2]
+        if not name.startswith(record.name):
+            yield record.ref.instance_id(name)
 
 
 def _ids(ids_of: IdsOf, record: InstanceRecord | None) -> set[str]:

@@ -36,8 +36,8 @@ def attached_to(document: Mapping[str, object]) -> Iterator[tuple[str, bool]]:
 def ids_of(record: InstanceRecord) -> Iterator[str]:
     """The ids of a VM, its NICs, its disks and the public IP addresses that it declares; for searches in ``VmIndex``."""
     yield record.id
-    yield from (one for one, _ in attached_to(record.document))
     yield from (part.id for part in record.resources)
+    yield from (one for one, _ in attached_to(record.document))
     yield from (address for _, address, _ in addresses_of(record))
 
 
