@@ -28,5 +28,5 @@ class SteppedClock:
         """Let other ready tasks run."""
         self.elapsed += max(0.0, seconds)
         turn = asyncio.get_running_loop().create_future()
-        asyncio.get_running_loop().call_soon(turn.set_result, None)
+        asyncio.get_running_loop().call_soon(lambda: turn.done() or turn.set_result(None))
         await turn
