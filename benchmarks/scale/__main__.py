@@ -11,57 +11,18 @@ import json
 import os
 import sys
 import time
-import traceback
-from concurrent.futures import ProcessPoolExecutor
-from concurrent.futures.process import BrokenProcessPool
-from contextlib import ExitStack
 from dataclasses import asdict
-from importlib import import_module
 from pathlib import Path
-from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 from benchmarks.running_daemon import ROOT
-from benchmarks.scale.table import Row, Size, failed_row, markdown, setting, with_table
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from benchmarks.scale.parts import side_by_side
+from benchmarks.scale.table import Row, Size, markdown, setting, with_table
 
 STAGES = (("requests", "daemons"), ("process",), ("dry_run",))
 """The modules that measure, in the order of the table. Those in virtual time run side by side."""
 
 PARTS = tuple(part for stage in STAGES for part in stage)
 PAGE = ROOT / "docs" / "benchmarks.md"
-
-
-def measure(part: str, size: Size) -> list[Row]:
-    """Run one part, and report its progress."""
-    rows, started = [], time.monotonic()
-    try:
-        with TemporaryDirectory(prefix="evenkeel-scale-") as directory:
-            for row in import_module(f"benchmarks.scale.{part}").measure(size, Path(directory)):
-                rows.append(row)
-                seconds = time.monotonic() - started
-                print(f"{part} after {seconds:.0f} s: {row.what}: {row.text}", file=sys.stderr)
-    except (Exception, SystemExit):  # noqa: BLE001 -- the rows of a long run must not be lost
-        traceback.print_exc()
-        rows.append(failed_row(part))
-    return rows
-
-
-def _side_by_side(parts: Sequence[str], size: Size) -> dict[str, list[Row]]:
-    found = {}
-    with ExitStack() as pools:
-        running = {
-            part: pools.enter_context(ProcessPoolExecutor(1)).submit(measure, part, size)
-            for part in parts
-        }
-        for part, result in running.items():
-            try:
-                found[part] = result.result()
-            except BrokenProcessPool:
-                found[part] = [failed_row(part)]
-    return found
 
 
 def _arguments() -> argparse.Namespace:
@@ -87,7 +48,7 @@ def main() -> int:
     size, started = Size(asked.fleets, asked.members), time.monotonic()
     parts: dict[str, list[Row]] = {}
     for stage in STAGES:
-        parts |= _side_by_side([part for part in stage if part in asked.only], size)
+        parts |= side_by_side([part for part in stage if part in asked.only], size)
     heading = setting(size, time.monotonic() - started)
     print(f"{heading}\n\n{markdown(parts)}")
     rows = [row for each in parts.values() for row in each]
