@@ -92,13 +92,15 @@ class ForkedRuns:
         os._exit(0)
 
     def _fork(self, branch: Branch) -> bool:
-        loop = asyncio.get_running_loop()
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
         answer, to = os.pipe()
         other = os.fork()
         if other == 0:
             os.close(answer)
-            # asyncio stores the running loop by process id.
+            # asyncio forgets the running loop in a forked process, and since Python 3.14 the running task too.
             asyncio._set_running_loop(loop)
+            if task is not None and asyncio.current_task() is None:
+                asyncio._enter_task(loop, task)
             self.directory.move()
             self._answer, self.found, self.crashes = to, {}, branch.crashes
             self.crashes_left, self.selection = self.crashes_left - 1, self.later
