@@ -72,7 +72,7 @@ etcd: $(RUNTIME_STAMP) ## unpack etcd into .venv, for the test of a quorum datab
 	  || echo "etcd cannot be downloaded: the test of a quorum database is skipped" >&2
 
 # Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
-test: $(STAMP) browser prometheus etcd ## run all tests (8 to 17 minutes on two cores)
+test: $(STAMP) browser prometheus etcd ## run all tests (8 to 15 minutes on two cores)
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 
 oldest: ## run the fast tests, and those of the program's start and of released files, with python3 instead of 3.14
@@ -83,7 +83,7 @@ oldest: ## run the fast tests, and those of the program's start and of released 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
-check: $(STAMP) ## check format, lint and types, and run the fast tests (40 to 100 seconds)
+check: $(STAMP) ## check format, lint and types, and run the fast tests (about a minute)
 	@$(BIN)/ruff format --check --quiet . || { echo "run: make format" >&2; exit 1; }
 	@$(BIN)/ruff check --quiet .
 	@$(BIN)/mypy --no-error-summary
