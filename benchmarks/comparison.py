@@ -71,7 +71,7 @@ def compare(runs: int, *, real_speed: bool) -> str:
             second = _checked(arm, "second-rg", FEW, evenkeel(arm, "second-rg", FEW, _WAIT))
         results += (one.result() for one in waiting)
     load = os.getloadavg()[1]
-    setting = f"{clients.versions()}; {runs} runs;\nload average at the end: {load:.0f}"
+    setting = f"{clients.versions()};\n{runs} runs; load average at the end: {load:.0f}"
     return tables.render(_grouped(results, counted), second, setting)
 
 
