@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the Python for the development environment: 3.14, with which the tests take a quarter less time than with 3.11.
+# Prints the Python for the development environment: 3.14, with which the tests are faster than with 3.11.
 # If it is not installed, micromamba gets it from conda-forge into the directory $1. Without both, it is python3.
 set -u
 version=3.14
