@@ -1,4 +1,4 @@
-"""Old names of modules, classes and functions of version 0.1.0: they still work, and warn. Removed in 0.3.
+"""Old names of modules, classes and functions of version 0.1.0: they still work, and warn.
 
 The table is in ``moved.tsv`` beside each package: old and new dotted names, one pair a line. A module that still
 exists under its name and has renamed members forwards them by ``__getattr__ = moved.forward(__name__)``.

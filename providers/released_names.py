@@ -1,4 +1,4 @@
-"""Values of ``providers.base`` as version 0.1.0 built them, for providers written against it. Removed in 0.3."""
+"""Values of ``providers.base`` as version 0.1.0 built them, for providers written against it."""
 
 from __future__ import annotations
 
