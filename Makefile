@@ -83,11 +83,14 @@ oldest: ## run the fast tests, and those of the program's start and of released 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
-check: $(STAMP) ## check format, lint and types, and run the fast tests (40 to 90 seconds)
+check: lint types fast ## check format, lint and types, and run the fast tests (40 to 90 seconds)
+
+lint: $(STAMP) ## check the format and lint all code
 	@$(BIN)/ruff format --check --quiet . || { echo "run: make format" >&2; exit 1; }
 	@$(BIN)/ruff check --quiet .
+
+types: $(STAMP) ## check the types of controller and providers
 	@$(BIN)/mypy --no-error-summary
-	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
 
 fast: $(STAMP) ## run the fast tests
 	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
