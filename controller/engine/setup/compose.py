@@ -140,9 +140,6 @@ def compose(settings: Settings) -> Iterator[Composition]:
 
 
 def _azure(settings: Settings) -> Composition:
-    from providers.azure.http.deferred_trust import import_http_client
-
-    import_http_client()
     from providers.azure.http.pipeline import ConnectionOptions, import_sdk
     from providers.azure.http.rate_limits import MAX_WAIT_SECONDS, Rates
     from providers.azure.provider import AzureProvider
