@@ -101,15 +101,8 @@ def api_routes(store: StateStore, clock: Clock) -> tuple[web.RouteDef, ...]:
     )
 
 
-def list_document(items: Iterable[_Object], now: datetime) -> _Object:
-    """Return ``{apiVersion, kind: List, at, items}``, like kubectl, even if there are no items.
-
-    ``at`` is the daemon's time; clients compute ages from it.
-    """
-    return {**_head(now), "items": list(items)}
-
-
 def _head(now: datetime) -> _Object:
+    """The keys of a list besides its items. ``at`` is the daemon's time; clients compute ages from it."""
     return {"apiVersion": API_VERSION, "kind": "List", "at": time_text(now)}
 
 
