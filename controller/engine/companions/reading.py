@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.companion_values.state import CompanionMemory, Listing, PoolHealth
-from controller.core.companions import records
+from controller.core.companions import reads, records
 from controller.core.members import backend_health
 from providers.companions.interface import RULES, is_id_of
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
@@ -38,8 +38,6 @@ async def read_companions(
 async def _with_listings(
     fleet: Fleet, reader: CompanionProvider, observed: Observed, memory: CompanionMemory
 ) -> CompanionMemory:
-    from controller.core.companions import reads
-
     used = reads.in_use(fleet, observed)
     due = [key for key in used if reads.is_due(fleet, observed, memory, key)]
     listings = await asyncio.gather(*(_list(fleet, reader, observed, used[key]) for key in due))

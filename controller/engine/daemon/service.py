@@ -6,6 +6,7 @@ import asyncio
 import random
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
+from importlib.metadata import version
 from typing import TYPE_CHECKING
 
 from controller.core.desired.labels import unique_labels
@@ -387,6 +388,4 @@ class Service:
 @cache
 def version_of_this() -> str:
     """Return the installed version of Evenkeel."""
-    from importlib.metadata import version
-
     return version("evenkeel")

@@ -21,6 +21,7 @@ from controller.engine.audit.approval_records import not_given
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import TrailError
 from controller.engine.history import observation_records
+from controller.engine.history.evidence_store import EvidenceStore
 from controller.engine.history.known_store import KnownStore
 from controller.engine.history.reports import with_known
 from controller.engine.history.spec_edits import last_edit
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
     from controller.core.report.events import Event
     from controller.engine.audit.approval_records import ApprovalOrigin
     from controller.engine.audit.trail import Trail
-    from controller.engine.history.evidence_store import EvidenceStore
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.system.host import Host
     from controller.spec.values import Fleet
@@ -258,8 +258,6 @@ class Auditor:
         if state and state.known.edits_after and plan.deletes:
             found["editsAfter"] = state.known.edits_after
         if self._evidence is None:
-            from controller.engine.history.evidence_store import EvidenceStore
-
             self._evidence = EvidenceStore(self.trail.path, self.host.free_bytes)
         kept = await self.host.run_until_done(partial(self._evidence.keep, fleet, observed, plan))
         return found | {"edit": cached[1], "evidence": kept}

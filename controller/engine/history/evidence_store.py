@@ -12,6 +12,7 @@ import re
 import threading
 from collections import deque
 from functools import cache
+from importlib.metadata import PackageNotFoundError, version
 from typing import TYPE_CHECKING
 
 from controller.engine.audit.trail_files import companion_file
@@ -84,8 +85,6 @@ class EvidenceStore:
 
 @cache
 def _versions() -> Document:
-    from importlib.metadata import PackageNotFoundError, version
-
     try:
         own: str | None = version("evenkeel")
     except PackageNotFoundError:

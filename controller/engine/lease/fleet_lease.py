@@ -5,12 +5,12 @@ A fleet is identified by its key, the ARM id of its scale set in lower case.
 
 from __future__ import annotations
 
+import asyncio
 import math
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Collection, Iterator, Sequence
     from contextlib import AbstractContextManager
 
@@ -166,8 +166,6 @@ class NoLease:
 
     async def changed(self, since: int) -> int:
         """Wait forever: releases of locks by other processes are not announced. Check ``pass_refusal`` again."""
-        import asyncio
-
         if since == self.changes:
             await asyncio.Event().wait()
         return self.changes

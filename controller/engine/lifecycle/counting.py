@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.samples import IDLE_FIRST
+from controller.core.count.deciding import decide_counts
 from controller.core.plan import observe_context
 from controller.core.records import counts
 from controller.core.safety.limits import is_observe_only
@@ -37,8 +38,6 @@ def count_pools(
     """Decide the counts of pools with ``autoscale`` or an override. Other fleets only remember their ``replicas``."""
     if is_observe_only(fleet) or not counts.read_counts(fleet, observed):
         return Counted(observed, _with_replicas(fleet, observed, memory))
-    from controller.core.count.deciding import decide_counts
-
     context = observe_context(fleet, observed, memory, observed.observed_at)
     decided = decide_counts(context, None if source is None else partial(source.samples, fleet))
     return Counted(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
+from controller.core.count import forecast
 from controller.core.model.existing_set import as_it_exists
 from providers.errors import ProviderError
 
@@ -31,8 +32,6 @@ async def with_forecast(
     """Return the memory with a new forecast if one is due. After an error it has the earlier one, and the pass continues."""
     if not any(pool.autoscale for pool in fleet.pools):
         return memory
-    from controller.core.count import forecast
-
     if not (forecast.has_schedules(fleet) and forecast.is_due(fleet, memory, observed.observed_at)):
         return memory
     ref = as_it_exists(fleet, observed.scale_set).ref

@@ -11,6 +11,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar, cast
 
+from tenacity import AsyncRetrying, retry_if_exception, stop_after_attempt
+
 from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.members import unlisted
@@ -19,6 +21,8 @@ from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
 from controller.core.records import memory_updates, warm_pool
+from controller.core.records.migration import read_record
+from controller.core.records.migration_state import needs_old_set
 from controller.core.replace import reads
 from controller.core.safety import network_preflight
 from controller.engine.system.deadline import DeadlinePassed
@@ -117,12 +121,7 @@ async def with_old_set(
 ) -> Observed:
     """Read the old set of a migration. A lasting refusal stops only the migration; other errors are raised."""
     migration = fleet.migration
-    if migration is None:
-        return observed
-    from controller.core.records.migration import read_record
-    from controller.core.records.migration_state import needs_old_set
-
-    if not needs_old_set(fleet, observed):
+    if migration is None or not needs_old_set(fleet, observed):
         return observed
     # A drain must be undone also if it has been removed from the spec.
     record = read_record(observed, migration)
@@ -310,7 +309,6 @@ async def with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
         return await read()
     except ProviderError as error:
         first = [error]
-    from tenacity import AsyncRetrying, retry_if_exception, stop_after_attempt
 
     async def attempt() -> T:
         if first:

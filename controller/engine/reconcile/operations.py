@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core import guard_migration
+from controller.core.migration.old_vm import failure_kind, failure_subject
 from controller.core.model.observed import FailedRequest
 from controller.core.model.snapshots import update_members
 from controller.core.model.tags import LEAVING
@@ -260,8 +261,6 @@ async def _send_to_old(work: ExecutionContext, progress: Progress, step: Migrate
 def _remember_old(
     work: ExecutionContext, progress: Progress, step: Migrate, error: ProviderError
 ) -> Progress:
-    from controller.core.migration.old_vm import failure_kind, failure_subject
-
     action, now = failure_kind(step.action), work.clock.now
     subject, until = (
         failure_subject(step.request.vm, action),

@@ -15,6 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
 from controller.core.ahead.findings import conditions_of, notes_of
+from controller.core.cost.estimate import with_cost
 from controller.core.desired import large_removal
 from controller.core.diagnosis.problems import with_problems
 from controller.core.model.existing_set import as_it_exists
@@ -28,9 +29,13 @@ from controller.core.scale import deletion_check
 from controller.engine.ahead.early_warnings import find_warnings
 from controller.engine.companions.reading import read_companions
 from controller.engine.lifecycle.counting import count_pools, seconds_to_next_change, with_jobs
+from controller.engine.lifecycle.gone import read_gone
+from controller.engine.lifecycle.image_versions import read_image_versions
 from controller.engine.lifecycle.quota_ahead import with_forecast
+from controller.engine.lifecycle.slots import read_slots
 from controller.engine.lifecycle.surroundings import check_images, read_backend_pools
 from controller.engine.lifecycle.templates import load_templates, save_templates
+from controller.engine.reconcile.execute import execute
 from controller.engine.reconcile.observe import (
     observe_each_member,
     observe_fleet,
@@ -41,6 +46,7 @@ from controller.engine.reconcile.other_fleets import OtherFleets, fleets_of_comm
 from controller.engine.reconcile.outcome import ExecutionContext
 from controller.engine.reconcile.pass_report import Incident, PassReport
 from controller.engine.reconcile.protected_members import without_protected
+from controller.engine.services.costs import CostKeeper
 from controller.engine.services.interfaces import NO_SERVICES, Services
 from controller.engine.services.waiting import releasing
 from providers.errors import ProviderError, Throttled
@@ -134,8 +140,6 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
 def _with_prices(fleet: Fleet, report: PassReport, services: Services) -> PassReport:
     if services.prices is None or report.plan is None or report.observed is None:
         return report
-    from controller.core.cost.estimate import with_cost
-
     return replace(report, plan=with_cost(services.prices, fleet, report.observed, report.plan))
 
 
@@ -300,8 +304,6 @@ async def _with_records(
     if services.notices and (notices := services.notices(fleet)):
         observed = replace(observed, notices=notices)
     if fleet.gone_hooks:
-        from controller.engine.lifecycle.gone import read_gone
-
         observed, memory = await read_gone(fleet, provider, observed, memory)
     return observed, memory
 
@@ -321,8 +323,6 @@ async def _with_surroundings(
         fleet, provider, observed, memory, others.observations if others else None
     )
     if fleet.identity:
-        from controller.engine.lifecycle.slots import read_slots
-
         observed = await with_retries(partial(read_slots, fleet, provider, observed), clock)
     return observed, memory
 
@@ -333,8 +333,6 @@ async def _within_costs(
     """Plan, with the cost limits and paid sizes of the fleet if it has any."""
     keeper = services.costs
     if keeper is None and fleet.limits.max_hourly_cost is not None:
-        from controller.engine.services.costs import CostKeeper
-
         keeper = CostKeeper()
     if keeper and keeper.applies_to(fleet):
         return await keeper.plan(fleet, observed, memory, services.prices, others)
@@ -349,8 +347,6 @@ async def _with_versions_and_waves(
     services: Services,
 ) -> Observed:
     if fleet.update.image:
-        from controller.engine.lifecycle.image_versions import read_image_versions
-
         observed = await read_image_versions(fleet, provider, observed, services.image_versions)
     if services.waves is None:
         return observed
@@ -427,8 +423,6 @@ async def _prepare(
 
 
 async def _execute(work: ExecutionContext, started: PassReport) -> PassReport:
-    from controller.engine.reconcile.execute import execute
-
     executed = await execute(work, started.memory)
     return replace(
         started,

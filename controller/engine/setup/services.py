@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.engine.services.document_files import DocumentFiles
 from controller.engine.services.fenced import fenced_services
+from controller.engine.services.hook_runners import ConfiguredHooks, DoneHooks
 from controller.engine.services.interfaces import Services
 from controller.engine.services.template_stores import DocumentTemplateStore, MemoryTemplateStore
 from controller.engine.setup.compose import SIMULATED
@@ -34,8 +35,6 @@ def with_services(
     scope, clock = _scope(settings), composition.clock
     runner = None
     if hooks is not None and not settings.read_only:
-        from controller.engine.services.hook_runners import ConfiguredHooks
-
         runner = ConfiguredHooks(hooks, clock, settings.environment, simulated=bool(scope))
     if settings.provider == SIMULATED and settings.state is None:
         return replace(composition, services=Services(runner, MemoryTemplateStore()))
@@ -59,8 +58,6 @@ def with_services(
 
 def simulation_services(clock: Clock) -> Services:
     """Return services that run no hook and write no file: all hooks answer done."""
-    from controller.engine.services.hook_runners import DoneHooks
-
     return Services(DoneHooks(clock), MemoryTemplateStore())
 
 

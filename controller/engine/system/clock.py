@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Protocol
-
-# The functions import asyncio: `validate` only reads the time, and the import would take a tenth of its run.
-if TYPE_CHECKING:
-    import asyncio
+from typing import Any, Protocol
 
 
 class Clock(Protocol):
@@ -43,14 +40,10 @@ class LoopTimer:
 
     async def sleep(self, seconds: float) -> None:
         """Return after this many seconds; immediately for zero or less."""
-        import asyncio
-
         await asyncio.sleep(max(0.0, seconds))
 
     async def sleep_unless(self, wake_up: asyncio.Event, seconds: float) -> None:
         """Return when ``wake_up`` is set or after this many seconds. Needs a timer, but no task."""
-        import asyncio
-
         with suppress(TimeoutError):
             async with asyncio.timeout(max(0.0, seconds)):
                 await wake_up.wait()
@@ -104,15 +97,11 @@ class LoopClock(LoopTimer):
     @property
     def elapsed(self) -> float:
         """The time of the event loop in seconds."""
-        import asyncio
-
         return asyncio.get_running_loop().time()
 
 
 async def sleep_unless(wake_up: asyncio.Event, seconds: float, clock: MonotonicClock) -> None:
     """Return when ``wake_up`` is set or after this many seconds on ``clock``, whichever clock it is."""
-    import asyncio
-
     if isinstance(clock, LoopTimer):
         await clock.sleep_unless(wake_up, seconds)
         return
