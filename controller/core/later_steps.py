@@ -38,6 +38,7 @@ from controller.core.report.status import CAPACITY
 from controller.core.safety.network_preflight import backend_pools_in
 from controller.core.scale.catalog_changes import catalog_after
 from controller.core.slots import forecast as slot_forecast
+from controller.core.wave_values.policy import Policy
 from controller.spec.values import Action, Fleet, Pool
 from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet, TagChange
 
@@ -128,8 +129,6 @@ def _without_waits(fleet: Fleet) -> Fleet:
 def _without_waves(observed: Observed) -> Observed:
     if observed.waves is None and not values.read(observed, tags.WAVE):
         return observed
-    from controller.core.wave_values.policy import Policy
-
     return replace(observed, waves=Waves(Policy()))
 
 

@@ -15,8 +15,12 @@ from controller.core.companions.planning import with_companions
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
+from controller.core.cost.in_plan import new_record
+from controller.core.count import frozen
 from controller.core.desired import without_spec
+from controller.core.gone.hooks import clean_up
 from controller.core.identity import refusals
+from controller.core.identity import scaling as slot_scaling
 from controller.core.members import (
     adoption,
     drift,
@@ -26,21 +30,28 @@ from controller.core.members import (
     pool_changes,
     serving,
 )
+from controller.core.migration.in_plan import migrate
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, EnsureSet, Plan
 from controller.core.model.tags import COST, MIGRATION, QUARANTINE
 from controller.core.name_rules import record as naming_record
 from controller.core.protection import suspension
 from controller.core.protection.locks import creation_lock
+from controller.core.quarantine.in_plan import advance
 from controller.core.records import values, versions
 from controller.core.replace import mark_updates, marking, replacement, scale_in_drain
 from controller.core.replace.outcome import Outcomes
 from controller.core.report import plan_assembly, plan_hash
 from controller.core.rollout import member_tags, sources
-from controller.core.safety import admission, network_preflight, takeover
+from controller.core.safety import admission, network_preflight, subnet_choice, takeover
 from controller.core.safety.limits import is_observe_only
-from controller.core.scale import scaling
+from controller.core.scale import above_limit, scaling
+from controller.core.warm import in_plan as warm_pools
 from controller.core.warm import listing, starting
+from controller.core.zone_loss import in_plan as zone_loss
+from controller.core.zone_loss import spare
+from controller.core.zone_loss.lost import find_lost
+from controller.core.zone_loss.tagging import remove_tags
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
@@ -66,8 +77,6 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         return _finish(context, PlanDraft(blocked=[obstacle]))
     draft = PlanDraft()
     if fleet.is_frozen and not is_observe_only(fleet):
-        from controller.core.count import frozen
-
         frozen.only_grow(context, draft)
         _record_cost(context, draft)
         _migrate(context, draft, acts=False)
@@ -114,8 +123,6 @@ def observe_context(
     context = serving.with_serving(build_context(fleet, observed, memory, now))
     if not fleet.grows_after_zone_loss or fleet.absent:
         return context
-    from controller.core.zone_loss.lost import find_lost
-
     return context.with_decisions(lost=find_lost(context))
 
 
@@ -147,8 +154,6 @@ def _change_members(context: PlanningContext, draft: PlanDraft, staying: Sequenc
     _keep_substitutes(context, draft)
     draft.drift = drift.find_drift(context)
     if warm:
-        from controller.core.warm import in_plan as warm_pools
-
         warm_pools.finish(warm, plan_assembly.needed_approval(context, draft))
     orphan_deletion.plan_cleanup(context, draft)
 
@@ -157,8 +162,6 @@ def _end_substitutes(context: PlanningContext, draft: PlanDraft) -> Collection[s
     """Delete the substitutes that a cost limit has no room for, and return the names of all of them."""
     if context.observed.costs is None or context.fleet.identity:
         return ()
-    from controller.core.scale import above_limit
-
     above_limit.delete(context, draft)
     draft.above_limit = tuple(above_limit.find(context))
     return draft.above_limit
@@ -166,52 +169,39 @@ def _end_substitutes(context: PlanningContext, draft: PlanDraft) -> Collection[s
 
 def _keep_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
     if context.fleet.grows_after_zone_loss:
-        from controller.core.zone_loss.tagging import remove_tags
-
         remove_tags(context, draft)
 
 
 def _record_cost(context: PlanningContext, draft: PlanDraft) -> None:
     scale_set = context.observed.scale_set
-    if context.observed.costs or (scale_set and COST in scale_set.tags):
-        from controller.core.cost.in_plan import new_record
-
-        if (text := new_record(context, draft)) != values.read(context.observed, COST):
-            draft.records[COST] = text
+    if not (context.observed.costs or (scale_set and COST in scale_set.tags)):
+        return
+    if (text := new_record(context, draft)) != values.read(context.observed, COST):
+        draft.records[COST] = text
 
 
 def _clean_up(context: PlanningContext, draft: PlanDraft) -> None:
     if context.fleet.gone_hooks:
-        from controller.core.gone.hooks import clean_up
-
         clean_up(context, draft)
 
 
 def _quarantine(context: PlanningContext, draft: PlanDraft) -> None:
     scale_set = context.observed.scale_set
     if scale_set and QUARANTINE in scale_set.tags:
-        from controller.core.quarantine.in_plan import advance
-
         advance(context, draft)
 
 
 def _migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool) -> None:
     scale_set = context.observed.scale_set
     if context.fleet.migration or (scale_set and MIGRATION in scale_set.tags):
-        from controller.core.migration.in_plan import migrate
-
         migrate(context, draft, acts=acts)
 
 
 def _finish(context: PlanningContext, draft: PlanDraft) -> Plan:
     failed_deletions.postpone(context, draft)
     if any(pool.spare for pool in context.fleet.pools):
-        from controller.core.zone_loss import spare
-
         draft.notes += spare.notes(context, draft)
     if any(pool.subnets for pool in context.fleet.pools):
-        from controller.core.safety import subnet_choice
-
         subnet_choice.choose(context, draft)
     finished = with_companions(context, plan_assembly.finish(context, draft))
     return replace(
@@ -246,15 +236,11 @@ def _ensure_set(context: PlanningContext, draft: PlanDraft) -> None:
 def _scale(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
     """Add the steps that bring each pool to its replicas, deletions before creations."""
     if context.fleet.identity:
-        from controller.core.identity import scaling as slot_scaling
-
         slot_scaling.scale(context, draft, staying)
         return
     if not context.fleet.grows_after_zone_loss:
         _scale_pools(context, draft, staying)
         return
-    from controller.core.zone_loss import in_plan as zone_loss
-
     counted = [one for one in staying if one.name not in context.lost]
     _scale_pools(zone_loss.without_suspect_zone(context), draft, counted)
     zone_loss.finish(context, draft)

@@ -12,12 +12,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.ahead.findings import HEADROOM_LOW, Finding, unknown
+from controller.core.autoscale.schedules import occurrences
 from controller.core.capacity.offerings import QuotaBudget
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Prevented
 from controller.core.report.phrases import counted
 from controller.core.report.scaling.conditions import of_pool
-from controller.core.safety import budget
+from controller.core.safety import budget, subnet_choice
 from controller.core.safety.limits import is_observe_only
 from providers.base import Priority
 from providers.documents import mapping_in
@@ -60,8 +61,6 @@ def needs(fleet: Fleet, observed: Observed, forecast: Forecast | None) -> list[N
             found.append(Need(pool, "the surge of an update", total, total - present[pool.name]))
         if pool.autoscale is None:
             continue
-        from controller.core.autoscale.schedules import occurrences
-
         coming = occurrences(pool.autoscale.schedules, observed.observed_at, timedelta(0))
         peak = max(coming, key=lambda one: one.replicas, default=None)
         if peak is None or peak.replicas <= pool.replicas:
@@ -139,8 +138,6 @@ def _priorities(pool: Pool) -> tuple[Priority, ...]:
 
 def address_findings(need: Need, network: NetworkFacts) -> Iterator[Finding]:
     """Warn if the subnets have too few free addresses."""
-    from controller.core.safety import subnet_choice
-
     room, words = subnet_choice.room(network, need.pool, need.more)
     if room < need.more:
         yield from _short(need, room, Prevented.SUBNET_FULL, words)

@@ -17,7 +17,9 @@ from controller.core.candidates import (
     slots,
 )
 from controller.core.candidates.candidate import Candidate, Effect, begun, present_marks
+from controller.core.candidates.notices import find_noticed
 from controller.core.context.planning_context import once_per_context
+from controller.core.cost.in_plan import replacement_obstacle, shortage, successor_obstacle
 from controller.core.model.phase import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import suspension
@@ -52,8 +54,6 @@ def _find_requests(context: PlanningContext) -> Iterable[Candidate]:
 def _find_noticed(context: PlanningContext) -> Iterable[Candidate]:
     if context.observed.notices is None and not begun(context, Reason.EVICTION_NOTICE):
         return ()
-    from controller.core.candidates.notices import find_noticed
-
     return find_noticed(context)
 
 
@@ -172,15 +172,11 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
 
 def _with_room_for_substitute(context: PlanningContext, one: Candidate) -> Candidate:
     """Below the replicas, a VM would wait for ever although its substitute serves."""
-    from controller.core.cost.in_plan import shortage
-
     found = shortage(context) if restarts_with_substitute(context.fleet) else None
     return one.hindered(found, Effect.DELAYS, needs_person=True) if found else one
 
 
 def _within_cost(context: PlanningContext, one: Candidate) -> Candidate:
-    from controller.core.cost.in_plan import replacement_obstacle, successor_obstacle
-
     if slots.depends_on_spec(context, one):
         found = replacement_obstacle(context, one.member)
     else:

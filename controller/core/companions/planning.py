@@ -7,7 +7,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.companion_values.state import CompanionPlan
-from controller.core.companions import records
+from controller.core.companions import backup, data_collection, health_notes, records
+from controller.core.companions.work import Work, name_of
 from controller.core.model import tags
 from controller.core.name_rules import record as naming
 from controller.core.records import values
@@ -17,7 +18,6 @@ from controller.core.safety.limits import is_observe_only
 
 if TYPE_CHECKING:
     from controller.core.companion_values.state import CompanionStep
-    from controller.core.companions.work import Work
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.steps import Plan
 
@@ -29,8 +29,6 @@ def with_companions(context: PlanningContext, plan: Plan) -> Plan:
     """Return the plan with the steps, notes and records for rules and vaults."""
     fleet, observed, memory = context.fleet, context.observed, context.memory.companions
     if memory is not None and memory.pools:
-        from controller.core.companions import health_notes
-
         plan = health_notes.with_backend_health(context, memory, plan)
     is_uniform = observed.scale_set is not None and not observed.scale_set.flexible
     if memory is None or not memory.listings or is_observe_only(fleet):
@@ -38,9 +36,6 @@ def with_companions(context: PlanningContext, plan: Plan) -> Plan:
     # With refused names, the backups of another fleet's VMs could be taken for those of this one.
     if plan.is_managed_elsewhere or is_uniform or naming.refusal(fleet, observed):
         return plan
-    from controller.core.companions import backup, data_collection
-    from controller.core.companions.work import Work
-
     every = dict.fromkeys((*records.recorded(fleet, observed.scale_set), *records.wanted(fleet)))
     usable = list(records.fitting(fleet, every))
     work = Work(fleet, observed, memory, plan, context.now, usable)
@@ -84,8 +79,6 @@ def _of_this_pass(work: Work) -> tuple[CompanionStep, ...]:
 
 
 def _record_resources(work: Work) -> None:
-    from controller.core.companions.work import name_of
-
     wanted = records.wanted(work.fleet)
     kept = (one for one in work.usable if one not in work.finished)
     entries = records.fitting(work.fleet, dict.fromkeys((*kept, *wanted)))

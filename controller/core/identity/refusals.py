@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.identity import inventory
 from controller.core.model import tags
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.slots import documents
@@ -63,8 +64,6 @@ def _of_disks(context: PlanningContext, member: Member) -> Iterator[str]:
 
 def _not_of_slot(context: PlanningContext, member: Member, lun: object) -> str:
     """If the slot has had a disk at this LUN, no edit is the cause: a person has swapped it, as a restore does."""
-    from controller.core.identity import inventory
-
     ref = context.fleet.ref
     place = (slot_of(ref, member.instance), lun)
     own = [one for one in inventory.recorded(context) if (one.slot, one.lun) == place]

@@ -19,6 +19,7 @@ from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.records import marks, versions
+from controller.core.records.migration import read_record
 from controller.core.records.progress import State, key_of_pool, read_progress
 from controller.core.safety.limits import is_observe_only
 from controller.spec.values import Action, Direction
@@ -91,8 +92,6 @@ def _migrating(fleet: Fleet, observed: Observed, direction: Direction) -> dict[s
         return {}
     if fleet.update.backend_health == "Ignore" or fleet.absent or is_observe_only(fleet):
         return {}
-    from controller.core.records.migration import read_record
-
     record = read_record(observed, migration)
     if record and (record.is_undone if direction is Direction.BACK else record.is_done):
         return {}

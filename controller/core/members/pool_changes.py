@@ -15,6 +15,7 @@ from controller.core.model.steps import Delete, Operate, Tag, Victim
 from controller.core.model.tags import POOL
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.protection.locks import read_only_lock
+from controller.core.quarantine.record import read_entries
 from controller.core.records.marks import key_of
 from controller.core.safety.quorum import voting_group
 from controller.spec.values import Action
@@ -62,8 +63,6 @@ def remove_members(
     """
     if not context.by_phase.outside:
         return []
-    from controller.core.quarantine.record import read_entries
-
     is_approved = approval is not None and approval.removes_pool and approval.given
     lacking = _lacking(context)
     may_be_early = is_approved and lacking and not context.fleet.quorum

@@ -11,12 +11,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.off_hours import lowest_count
 from controller.core.autoscale.state import Peak, State
 from controller.core.model import tags
 from controller.core.model.phase import LEAVING, classify
 from controller.core.model.pools import assign_pools
 from controller.core.model.serials import serial_of
-from controller.core.records import marks, values
+from controller.core.records import marks, migration_share, values
 from controller.core.records.progress import key_of_pool
 from controller.core.records.replicas import PoolCount, format_counts, parse_counts
 
@@ -35,8 +36,6 @@ def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
     """Return the fleet with the numbers in force as the ``replicas`` of its pools. It may have earlier ones already."""
     if fleet.migration is None or fleet.absent:
         return _with_counts(fleet, observed)
-    from controller.core.records import migration_share
-
     whole = _with_counts(migration_share.whole(fleet), observed)
     return migration_share.with_share(
         whole, replace(fleet.migration, spec_update=None), observed, count_members(whole, observed)
@@ -268,8 +267,6 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
 def _autoscaled(
     fleet: Fleet, rules: Autoscale, stored: PoolCount | None, existing: int, now: datetime
 ) -> PoolCount:
-    from controller.core.autoscale.off_hours import lowest_count
-
     found = stored or PoolCount(State(existing), existing)
     additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(found.highest)
     if existing > found.highest + rules.warm_members + additional:

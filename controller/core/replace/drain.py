@@ -18,6 +18,7 @@ from controller.core.records import hook_answers, values
 from controller.core.records.memory_updates import failure_of
 from controller.core.safety.network_preflight import backend_pools_in
 from controller.core.slots.names import slot_key
+from controller.core.workers.idle import after_drain
 from controller.spec.values import Action, Drain
 
 if TYPE_CHECKING:
@@ -90,8 +91,6 @@ def draining(context: PlanningContext, one: Candidate, mark: Mark) -> tuple[Mark
         return mark, DrainState(Blocked(Prevented.DRAINING, pools.unread))
     state = replace(_after_traffic(context, one, mark, pools), refused=pools.refused)
     if state.waits is None and must_be_idle(context, one, mark):
-        from controller.core.workers.idle import after_drain
-
         was_down = _was_down(context, one, mark)
         state = replace(
             state, waits=after_drain(context, member, mark, state.calls, was_down=was_down)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.candidates import rebalance
 from controller.core.candidates.candidate import Effect
 from controller.core.candidates.table import find_candidates
+from controller.core.cost.in_plan import allowance_after
 from controller.core.model.phase import Answer, Phase, classify, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
@@ -202,8 +203,6 @@ def _desired(
     found, pools = _replicas(context), context.fleet.pools
     if context.fleet.quorum or not draft.limited_pools:
         return found
-    from controller.core.cost.in_plan import allowance_after
-
     allowed = allowance_after(context, draft)
     found |= {name: allowed.count(name) for name in draft.limited_pools}
     # The surplus VMs of a pool that has become smaller serve in place of the blocked ones.

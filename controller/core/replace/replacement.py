@@ -16,7 +16,9 @@ from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES
+from controller.core.quarantine.in_plan import keep_failed
 from controller.core.replace import actions, drain, marking
+from controller.core.replace.floor import Floor
 from controller.core.replace.work import is_committed, is_overdue
 from controller.core.rollout import advance, members, steps
 from controller.core.safety import limits
@@ -80,8 +82,6 @@ def _needed_back(
     ]
     if len(drained) <= 1:
         return None
-    from controller.core.replace.floor import Floor
-
     floor = Floor(outcomes.context, outcomes.draft, present)
     for work in drained:
         if floor.shortage(work):
@@ -123,8 +123,6 @@ class _Advancer:
         needed_back: Blocked | None,
         leaving_voter: Blocked | None,
     ) -> None:
-        from controller.core.replace.floor import Floor
-
         context, draft = outcomes.context, outcomes.draft
         self._outcomes = outcomes
         self._context = context
@@ -267,8 +265,6 @@ class _Advancer:
             or self._floor.early
         ):
             return False
-        from controller.core.quarantine.in_plan import keep_failed
-
         return keep_failed(self._context, self._outcomes.draft, work.member)
 
     def _delete(self, work: Work) -> None:

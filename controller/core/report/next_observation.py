@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.candidates.notices import is_urgent
 from controller.core.cleanup import fleet_deletion
 from controller.core.model.disruptions import Stage
 from controller.core.model.phase import is_being_stopped
@@ -40,11 +41,8 @@ RESYNC_SECONDS = 60.0
 
 def seconds_to_next_observation(context: PlanningContext, draft: PlanDraft) -> int:
     """Seconds after which the next observation may lead to another plan, if the spec does not change."""
-    if context.observed.notices:
-        from controller.core.candidates.notices import is_urgent
-
-        if is_urgent(context, draft):
-            return EVICTION_SECONDS
+    if context.observed.notices and is_urgent(context, draft):
+        return EVICTION_SECONDS
     return _usual_seconds(context, draft)
 
 

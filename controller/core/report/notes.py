@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.capacity import spot_mix
 from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.context.planning_context import once_per_context
+from controller.core.identity import scaling
 from controller.core.members import extensions
 from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify, is_being_stopped
 from controller.core.model.reasons import Prevented, Reason
@@ -204,8 +205,6 @@ def _is_slow(member: Member, now: datetime) -> bool:
 
 def _slots(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     if context.fleet.identity or draft.preparing:
-        from controller.core.identity import scaling
-
         yield from scaling.notes(context, draft)
 
 

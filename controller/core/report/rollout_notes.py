@@ -14,7 +14,7 @@ from controller.core.protection import suspension
 from controller.core.records import hook_answers, versions
 from controller.core.records.progress import Pause, State, word
 from controller.core.report.phrases import counted, time_of_day
-from controller.core.rollout import advance, failures, members, sources, steps
+from controller.core.rollout import advance, failures, followed_images, members, sources, steps
 from controller.core.rollout.changes import describe_changes
 from controller.core.workers.kept import is_switched_off
 from controller.spec.values import Process
@@ -121,8 +121,6 @@ def image_notes(context: PlanningContext) -> Iterator[str]:
     """Say which version of a followed image is next and when, and that the versions could not be read."""
     if context.fleet.update.image is None or context.fleet.absent:
         return
-    from controller.core.rollout import followed_images
-
     for pool in followed_images.unread_pools(context):
         where = f" of pool {pool.name}" if pool.name else ""
         yield f"the versions of the image{where} could not be read, so no new one is rolled out"

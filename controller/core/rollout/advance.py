@@ -20,7 +20,11 @@ from controller.core.records.progress import (
     read_progress,
 )
 from controller.core.rollout import edits, failures, members, steps
+from controller.core.rollout.followed_images import after_versions, without_following
+from controller.core.rollout.followed_images import new_tag_value as images_value
 from controller.core.safety import limits
+from controller.core.waves.turn import decide
+from controller.core.waves.turn import new_tag_value as wave_value
 from controller.spec.values import Action, ReplacePolicy
 
 if TYPE_CHECKING:
@@ -54,17 +58,11 @@ def _with_turn(context: PlanningContext) -> tuple[Mapping[str, Progress], Turn |
     """Return the rollouts that edits and new images have started, and which of them wait for other fleets."""
     recorded = edits.after_edits(context)
     if recorded and context.fleet.update.image:
-        from controller.core.rollout.followed_images import after_versions
-
         recorded = after_versions(context, recorded)
     elif any(one.is_followed and one.state is State.ROLLED_BACK for one in recorded.values()):
-        from controller.core.rollout.followed_images import without_following
-
         recorded = without_following(context, recorded)
     if not (recorded and (context.observed.waves or values.read(context.observed, WAVE))):
         return recorded, None
-    from controller.core.waves.turn import decide
-
     return recorded, decide(context, recorded)
 
 
@@ -74,12 +72,8 @@ def new_records(context: PlanningContext) -> Iterator[tuple[str, str]]:
         return
     found, turn = dict.fromkeys((WAVE, IMAGES), ""), _with_turn(context)[1]
     if turn:
-        from controller.core.waves.turn import new_tag_value as wave_value
-
         found[WAVE] = wave_value(context, turn, advance(context))
     if context.fleet.update.image:
-        from controller.core.rollout.followed_images import new_tag_value as images_value
-
         found[IMAGES] = images_value(context, advance(context))
     yield from (one for one in found.items() if one[1] != values.read(context.observed, one[0]))
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.calendar import windows
 from controller.core.context.planning_context import Source
+from controller.core.cost.in_plan import refuses_successors
 from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import suspension
@@ -121,8 +122,6 @@ def _costs_too_much(context: PlanningContext, pool: Pool) -> bool:
     """Whether a cost limit blocks the new sizes. A lost VM then gets the size that it had."""
     if context.observed.costs is None:
         return False
-    from controller.core.cost.in_plan import refuses_successors
-
     return refuses_successors(context, pool)
 
 

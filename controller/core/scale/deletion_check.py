@@ -14,6 +14,7 @@ from controller.core.model.phase import FAILED_OR_EVICTED, Answer, Phase, classi
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.tags import QUARANTINE
 from controller.core.protection import deletion_blockers
+from controller.core.quarantine.record import read_entries
 from controller.core.records.marks import key_of
 from controller.core.records.warm_pool import is_deallocated
 from controller.core.safety import takeover
@@ -111,8 +112,6 @@ def confirm_victims(
 
 
 def _why_still_kept(fresh: Observed, name: str, now: datetime) -> str:
-    from controller.core.quarantine.record import read_entries
-
     entry = read_entries(fresh).get(str(serials.serial_of(name)))
     is_due = entry is not None and not entry.is_draining and entry.until <= now
     return "" if is_due else "its quarantine was extended or cancelled"
@@ -121,8 +120,6 @@ def _why_still_kept(fresh: Observed, name: str, now: datetime) -> str:
 def _why_wanted(fresh: Observed, member: Member) -> str:
     if fresh.scale_set is None or QUARANTINE not in fresh.scale_set.tags:
         return ""
-    from controller.core.quarantine.record import read_entries
-
     return "its quarantine was requested" * (key_of(member) in read_entries(fresh))
 
 

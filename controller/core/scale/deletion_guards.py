@@ -5,9 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import QUARANTINE
+from controller.core.quarantine.scale_in import NotRequested
 from controller.core.safety.availability import count_serving
 from controller.core.safety.quorum import voting_group
 from controller.core.scale import last_proven, substitutes
+from controller.core.workers.deallocation import OnlyDeallocated
+from controller.core.workers.idle import OnlyIdle
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,8 +53,6 @@ def _for_quarantine(context: PlanningContext) -> list[DeletionGuard]:
     scale_set = context.observed.scale_set
     if scale_set is None or QUARANTINE not in scale_set.tags:
         return []
-    from controller.core.quarantine.scale_in import NotRequested
-
     return [NotRequested(context)]
 
 
@@ -59,11 +60,7 @@ def _for_workers(context: PlanningContext) -> list[DeletionGuard]:
     rules = context.fleet.scale_in
     found: list[DeletionGuard] = []
     if rules.deallocates:
-        from controller.core.workers.deallocation import OnlyDeallocated
-
         found.append(OnlyDeallocated.of(context))
     if rules.idle_metric:
-        from controller.core.workers.idle import OnlyIdle
-
         found.append(OnlyIdle(context))
     return found

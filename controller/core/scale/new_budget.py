@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.capacity.offerings import QuotaBudget
+from controller.core.cost.in_plan import allowance
 from controller.core.model import unavailable_offerings
 
 if TYPE_CHECKING:
@@ -20,6 +21,4 @@ def new_budget(context: PlanningContext, staying: Iterable[Member]) -> QuotaBudg
     tried = unavailable_offerings.in_trial(context.memory, observed)
     if observed.costs is None:
         return QuotaBudget(observed.catalog, tried=tried)
-    from controller.core.cost.in_plan import allowance
-
     return QuotaBudget(observed.catalog, tried=tried, costs=allowance(context, staying))

@@ -18,10 +18,11 @@ from controller.core.model.phase import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.model.unclaimed import block as block_unclaimed
-from controller.core.safety import limits, nat_ports, network_preflight
+from controller.core.safety import limits, nat_ports, network_preflight, subnet_choice
 from controller.core.safety.creation_stop import creation_stop
-from controller.core.scale import early_deletion
+from controller.core.scale import deletion_guards, early_deletion, victims
 from controller.core.scale.new_budget import new_budget
+from controller.core.scale.victim_order import VictimSelection
 from controller.spec.values import WhenUnsatisfiable
 
 if TYPE_CHECKING:
@@ -192,11 +193,11 @@ def _explained(change: PoolChange, early: Collection[str]) -> PoolChange:
     if change.chosen is None:
         return change
     words = "new VMs need its room"
-    victims = tuple(
+    explained = tuple(
         replace(one, why=f"{one.why}; {words}") if one.instance in early else one
         for one in change.chosen.explain()
     )
-    return replace(change, victims=victims)
+    return replace(change, victims=explained)
 
 
 def _victims(changes: Iterable[PoolChange]) -> set[str]:
@@ -222,8 +223,6 @@ def _plan(
     after = _present(context, staying)
     guards: tuple[DeletionGuard, ...] = ()
     if any(after[pool.name].total() > pool.replicas for pool in pools):
-        from controller.core.scale import deletion_guards
-
         guards = (*deletion_guards.for_scale_in(context, staying, missing), *more_guards)
     ranks: dict[str, VictimRank] = {}
     scale_ins: dict[str, _ScaleIn] = {}
@@ -301,9 +300,6 @@ def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
 
 
 def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
-    from controller.core.scale import victims
-    from controller.core.scale.victim_order import VictimSelection
-
     topology = for_scale_in(current.context.fleet, current.context.topology, current.staying)
     context = replace(current.context, topology=topology)
     layout = context.layout(pool, current.staying, current.others(pool))
@@ -437,8 +433,6 @@ def _with_address(current: _Round, pool: Pool, units: int) -> tuple[int, Blocked
     facts = catalog.network if catalog else None
     left: int | None
     if facts and any(one.subnets[1:] for one in current.context.fleet.pools):
-        from controller.core.safety import subnet_choice
-
         left, reason = subnet_choice.room(facts, pool, units, current.created)
     else:
         left, reason = network_preflight.address_room(facts, pool, current.addresses)
