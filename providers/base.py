@@ -1,7 +1,8 @@
 """The interface between the controller and a cloud.
 
 To add a cloud, write a class with the methods of ``Provider``, in the value types of this module, and let it pass the
-tests in ``tests/providers/contract.py``.
+tests in ``tests/providers/contract.py``. Optional methods are protocols in the module of their feature, such as
+``providers.traffic``.
 
 An *instance* is one VM of a scale set. Each fleet is one scale set.
 
@@ -26,7 +27,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 from providers.catalog import (
     BalancerFacts,
@@ -50,8 +51,8 @@ from providers.operations import (
     SingleDelete,
     SweepOperation,
     TagChange,
-    TrafficChange,
 )
+from providers.traffic import TrafficChange
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -63,7 +64,6 @@ __all__ = [
     "Extension",
     "Failure",
     "Health",
-    "ImageReader",
     "InstallExtension",
     "InstallPatches",
     "Instance",
@@ -81,13 +81,11 @@ __all__ = [
     "PowerOperation",
     "PowerState",
     "Priority",
-    "ProtectionReader",
     "Provider",
     "ProvisioningState",
     "Quota",
     "RemoveExtension",
     "ScaleSet",
-    "ScaleSetLister",
     "ScaleSetRef",
     "ScaleSetRequest",
     "ScaleSetSnapshot",
@@ -98,7 +96,6 @@ __all__ = [
     "SweepOperation",
     "TagChange",
     "TrafficChange",
-    "TrafficControl",
     "balancer_of",
 ]
 
@@ -437,50 +434,6 @@ class Provider(Protocol):
 
     async def delete_group(self, ref: ScaleSetRef) -> None:
         """Delete the scale set. Raises ``Rejected`` while it has instances."""
-        ...
-
-
-@runtime_checkable
-class ProtectionReader(Protocol):
-    """A provider that can read the cloud's own protection of instances. Providers need not have this method."""
-
-    async def protected_instances(
-        self, ref: ScaleSetRef, names: Sequence[str]
-    ) -> frozenset[str] | None:
-        """Return which of these instances the cloud protects from scale-in; None without the permission to read that."""
-        ...
-
-
-@runtime_checkable
-class ScaleSetLister(Protocol):
-    """A provider that can list the scale sets of a subscription. Providers need not have this method."""
-
-    async def scale_sets(self, subscription: str) -> Mapping[ScaleSetRef, Mapping[str, str]]:
-        """Return the tags of each scale set that the identity may read."""
-        ...
-
-
-@runtime_checkable
-class TrafficControl(Protocol):
-    """A provider that can take instances out of load balancers. Providers need not have these methods."""
-
-    async def traffic(
-        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
-    ) -> Mapping[str, bool]:
-        """Return whether a backend pool may send new connections to each of these instances that is in it, by name."""
-        ...
-
-    async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
-        """Change one backend pool with one request that overwrites no change by others."""
-        ...
-
-
-@runtime_checkable
-class ImageReader(Protocol):
-    """A provider that can look up images. Providers need not have this method."""
-
-    async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
-        """Whether instances can be created from an ARM ``imageReference``; None if that cannot be read."""
         ...
 
 

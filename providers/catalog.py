@@ -1,11 +1,11 @@
-"""What a cloud offers in a location: VM sizes, quotas, the network and images. Part of the interface in ``providers.base``."""
+"""What a cloud offers in a location: VM sizes, quotas and the network. Part of the interface in ``providers.base``."""
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
-from enum import Enum, auto
 from typing import TYPE_CHECKING
+
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -118,76 +118,5 @@ class Catalog:
     unread: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class CapacityReservation:
-    """Capacity for VMs of one size in a zone, or in the region (None). ``instances``: ARM ids in lower case of those that use it."""
-
-    size: str
-    zone: str | None
-    capacity: int
-    instances: frozenset[str] = frozenset()
-
-
-@dataclass(frozen=True, slots=True)
-class ImageFacts:
-    """Whether VMs can be created from an image; None if the cloud will not tell, as without the permission.
-
-    From ``deprecated_on``, the marketplace refuses new VMs. ``end_of_life`` is a date that the owner of a gallery has announced.
-    """
-
-    exists: bool | None
-    deprecated_on: date | None = None
-    end_of_life: date | None = None
-
-
-_LATEST = "latest"
-_VERSIONED = re.compile(r"(.*/images/[^/]+)/versions/([^/]+)", re.IGNORECASE)
-
-
-class ImageKind(Enum):
-    """Where an image comes from. Only a managed image has no versions."""
-
-    MARKETPLACE = auto()
-    GALLERY = auto()
-    SHARED_GALLERY = auto()
-    COMMUNITY_GALLERY = auto()
-    MANAGED = auto()
-
-
-@dataclass(frozen=True, slots=True)
-class Image:
-    """An image. ``name`` is ``publisher:offer:sku`` or its id without a version; ``version`` None means the latest."""
-
-    kind: ImageKind
-    name: str
-    version: str | None = None
-
-
-_ID_FIELDS = {
-    "id": ImageKind.GALLERY,
-    "sharedGalleryImageId": ImageKind.SHARED_GALLERY,
-    "communityGalleryImageId": ImageKind.COMMUNITY_GALLERY,
-}
-
-
-def parse_image(reference: Mapping[str, object]) -> Image | None:
-    """The image of an ``imageReference``; None if it names none."""
-    for key, kind in _ID_FIELDS.items():
-        if reference.get(key):
-            return _by_id(kind, str(reference[key]).rstrip("/"))
-    parts = [str(reference.get(key) or "") for key in ("publisher", "offer", "sku")]
-    if not all(parts):
-        return None
-    version = _exact(str(reference.get("version") or _LATEST))
-    return Image(ImageKind.MARKETPLACE, ":".join(parts), version)
-
-
-def _by_id(kind: ImageKind, image_id: str) -> Image:
-    if kind is ImageKind.GALLERY and "/galleries/" not in image_id.lower():
-        return Image(ImageKind.MANAGED, image_id)
-    found = _VERSIONED.fullmatch(image_id)
-    return Image(kind, image_id) if found is None else Image(kind, found[1], _exact(found[2]))
-
-
-def _exact(version: str) -> str | None:
-    return None if version.lower() == _LATEST else version
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -9,12 +9,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast, runtime_checkable
+from typing import TYPE_CHECKING, TypeVar, cast
 
-from providers.base import ImageReader, ProtectionReader, TrafficControl
-from providers.catalog import ImageFacts
+from providers.companions.interface import CompanionProvider
+from providers.early_warnings import ExpiryReader, ImageFacts
 from providers.errors import Rejected
+from providers.images import ImageReader, ImageVersionReader
+from providers.migration.interface import old_set_control
 from providers.monitoring.interface import AddressReader, MetricReader
+from providers.moved import forward
+from providers.observation import PartReader
+from providers.protection import ProtectionReader
+from providers.slots.resources import slot_control
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -35,91 +42,13 @@ if TYPE_CHECKING:
         SweepOperation,
         TrafficChange,
     )
-    from providers.catalog import CapacityReservation
     from providers.companions.interface import Association, CompanionChange, NatPort, Vault
+    from providers.early_warnings import CapacityReservation
+    from providers.migration.interface import OldSet, OldVmChange
     from providers.monitoring.interface import MetricQuestion, MetricSeries
     from providers.slots.resources import DiskGrowth, ResourceRequest, SlotResource
 
 T = TypeVar("T")
-
-
-@runtime_checkable
-class ImageVersionReader(Protocol):
-    """A provider that can list the versions of images. Providers need not have this method."""
-
-    async def image_versions(self, ref: ScaleSetRef, image: Document) -> Sequence[str] | None:
-        """Return all versions that ``latest`` chooses from in the scale set's region; None if that cannot be read."""
-        ...
-
-
-@runtime_checkable
-class ExpiryReader(Protocol):
-    """A provider that can read what early warnings need. Providers need not have these methods.
-
-    They return None after a failure, because an error such as ``Throttled`` would stop all work on a fleet.
-    """
-
-    async def image_facts(self, ref: ScaleSetRef, image: Document) -> ImageFacts | None:
-        """Read whether an ARM ``imageReference`` can be used in the scale set's region, and until when."""
-        ...
-
-    async def capacity_reservations(
-        self, ref: ScaleSetRef, group: str
-    ) -> Sequence[CapacityReservation] | None:
-        """List the reservations of a capacity reservation group."""
-        ...
-
-
-@runtime_checkable
-class CompanionProvider(Protocol):
-    """A provider that knows the services beside a scale set. Providers need not have these methods.
-
-    Lists are whole, or an error; a missing resource is ``NotFound``.
-    These services have rate limits of their own. They raise ``Transient``, because ``Throttled`` stops all work on a fleet.
-    """
-
-    async def associations(self, ref: ScaleSetRef, rule: str) -> Sequence[Association]:
-        """List the associations of a data collection rule."""
-        ...
-
-    async def vault(self, ref: ScaleSetRef, vault: str) -> Vault:
-        """List the VMs in a vault."""
-        ...
-
-    async def vm_exists(self, ref: ScaleSetRef, name: str) -> bool:
-        """Whether the resource group has a VM of this name now, in the scale set or not."""
-        ...
-
-    async def change_companion(self, ref: ScaleSetRef, change: CompanionChange) -> None:
-        """Send one change. Those of a vault complete later."""
-        ...
-
-    async def backend_health(
-        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
-    ) -> frozenset[str] | None:
-        """Return which of these instances are in a backend pool and pass all its probes; None if it has no probe."""
-        ...
-
-    async def nat_ports(
-        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
-    ) -> Mapping[str, Sequence[NatPort]]:
-        """Return the ports that the NAT rules of a load balancer's backend pool give these instances, by name."""
-        ...
-
-
-@runtime_checkable
-class PartReader(Protocol):
-    """A provider whose ``observe`` has parts that cost fewer requests. Providers need not have these methods."""
-
-    async def observe_scale_set(self, ref: ScaleSetRef) -> ScaleSet | None:
-        """Read only the scale set; None if it does not exist."""
-        ...
-
-    async def observe_instances(
-        self, ref: ScaleSetRef, known: ScaleSetSnapshot
-    ) -> ScaleSetSnapshot:
-        """List the instances. The scale set and the locks of its resource group are those of ``known``."""
-        ...
 
 
 def reads_parts(provider: Provider) -> bool:
@@ -154,15 +83,6 @@ class Call(StrEnum):
     COMPANION = "companion"
 
 
-class OldVmRequest(Protocol):
-    """An ``OldVmChange``, whose package depends on this one."""
-
-    @property
-    def vm(self) -> Any:
-        """The VM to change."""
-        ...
-
-
 @dataclass(frozen=True, slots=True)
 class Change:
     """A change that is about to be sent.
@@ -185,62 +105,10 @@ class Change:
         | CompanionChange
         | ResourceRequest
         | DiskGrowth
-        | OldVmRequest
+        | OldVmChange
         | None
     ) = None
     etag: str | None = None
-
-
-@runtime_checkable
-class SlotControl(Protocol):
-    """A provider that can keep disks and NICs for later VMs. Providers need not have these methods."""
-
-    async def slot_resources(
-        self, ref: ScaleSetRef, ids: Sequence[str], prefixes: Sequence[str] = ()
-    ) -> tuple[SlotResource, ...]:
-        """Read resources by id, which is always current; those that do not exist are left out.
-
-        So are read the listed disks of the resource group whose names begin with one of ``prefixes``. The list may be outdated.
-        """
-        ...
-
-    async def put_slot_resource(
-        self, ref: ScaleSetRef, request: ResourceRequest | DiskGrowth
-    ) -> None:
-        """Start a change. Raises ``Conflict`` for a disk or snapshot to create that exists, and changes nothing then."""
-        ...
-
-
-def slot_control(provider: Provider) -> SlotControl:
-    """Return a provider with its methods for slots. Raises ``Rejected`` if it has none."""
-    if not isinstance(provider, SlotControl):
-        raise Rejected(
-            "SlotsNotSupported",
-            "this provider cannot keep disks and NICs for later VMs; remove spec.identity",
-        )
-    return provider
-
-
-@runtime_checkable
-class OldSetControl(Protocol):
-    """A provider that supports migrations, with the values of ``providers.migration``. Providers need not have these methods."""
-
-    async def old_set(self, ref: ScaleSetRef, set_id: str, *, traffic: bool) -> Any:
-        """Return the ``OldSet`` for the fleet ``ref``; None if it does not exist. Raises an error if VMs are missing in the answer."""
-        ...
-
-    async def change_old_vm(self, ref: ScaleSetRef, change: Any) -> None:
-        """Start the action of an ``OldVmChange``."""
-        ...
-
-
-def old_set_control(provider: Provider) -> OldSetControl:
-    """Return a provider with its methods for migrations. Raises ``Rejected`` if it has none."""
-    if not isinstance(provider, OldSetControl):
-        raise Rejected(
-            "MigrationNotSupported", "this provider cannot migrate; remove spec.migrateFrom"
-        )
-    return provider
 
 
 @dataclass(eq=False)
@@ -462,14 +330,14 @@ class Middleware:
             raise Rejected("NotSupported", "this provider does not support that service")
         return self.inner
 
-    async def old_set(self, ref: ScaleSetRef, set_id: str, *, traffic: bool) -> Any:
+    async def old_set(self, ref: ScaleSetRef, set_id: str, *, traffic: bool) -> OldSet | None:
         """Read the set from which a fleet migrates. Raises ``Rejected`` if the provider cannot."""
         inner = old_set_control(self.inner)
         return await self.on_read(
             Call.READ_OLD_SET, lambda: inner.old_set(ref, set_id, traffic=traffic)
         )
 
-    async def change_old_vm(self, ref: ScaleSetRef, change: OldVmRequest) -> None:
+    async def change_old_vm(self, ref: ScaleSetRef, change: OldVmChange) -> None:
         """Start, deallocate or drain one of its VMs. Raises ``Rejected`` if the provider cannot."""
         inner = old_set_control(self.inner)
         await self.on_change(
@@ -484,3 +352,7 @@ class Middleware:
                 "this provider cannot take VMs out of a load balancer; stop their traffic with a drain hook",
             )
         return self.inner
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

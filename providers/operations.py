@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from providers.moved import forward
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -71,24 +73,6 @@ class InstallPatches:
     os: str
 
 
-@dataclass(frozen=True, slots=True)
-class TrafficChange:
-    """Stop new connections to some instances of a load balancer's backend pool, and allow them again to others.
-
-    ``pool`` is the ARM id of the pool. Both mappings have the ``resources`` of each instance, by its name. Existing
-    connections stay. Instances that are not in the pool are ignored.
-    """
-
-    pool: str
-    stop: Mapping[str, tuple[str, ...]]
-    restore: Mapping[str, tuple[str, ...]]
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The names of all instances, those to stop first."""
-        return tuple({**self.stop, **self.restore})
-
-
 Operation: TypeAlias = (
     TagChange
     | SingleDelete
@@ -118,3 +102,7 @@ class OrphanQuery:
     named: Mapping[str, str] = field(default_factory=dict)
     likely_prefixes: tuple[str, ...] = ()
     owner: str = ""
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

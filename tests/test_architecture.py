@@ -18,8 +18,21 @@ PRODUCT = tuple(
 """``__main__`` is above all layers: it only calls the command line, and nothing imports it."""
 EVERYTHING = (*PRODUCT, *sources("tests"), *sources("benchmarks"))
 
-CONTRACT = {
+FEATURES = {
     "providers.companions",
+    "providers.early_warnings",
+    "providers.images",
+    "providers.migration",
+    "providers.monitoring",
+    "providers.observation",
+    "providers.protection",
+    "providers.slots",
+    "providers.summary",
+    "providers.traffic",
+}
+"""The optional protocols of providers, with their values."""
+CONTRACT = {
+    *FEATURES,
     "providers.catalog",
     "providers.base",
     "providers.errors",
@@ -29,10 +42,6 @@ CONTRACT = {
     "providers.clock_skew",
     "providers.correlation",
     "providers.shielding",
-    "providers.migration",
-    "providers.monitoring",
-    "providers.slots",
-    "providers.summary",
 }
 FACTS = {"providers.sizes", "providers.regions", "providers.limits"}
 ENCODINGS = "providers.encodings"
@@ -63,6 +72,8 @@ BELOW: dict[str, set[str]] = {
     "controller.sources": {"controller.spec", ENCODINGS, "providers.limits"},
     "controller.core": {
         "providers.catalog",
+        "providers.early_warnings",
+        "providers.images",
         "providers.companions",
         "controller.spec",
         "providers.base",
@@ -104,22 +115,10 @@ BELOW: dict[str, set[str]] = {
     },
     **{f"providers.{name}": set() for name in LEAVES},
     PRIVATE: set(),
-    "providers.base": {"providers.catalog", "providers.operations"},
+    "providers.base": {"providers.catalog", "providers.operations", "providers.traffic"},
     "providers.azure_errors": {"providers.errors"},
-    "providers.middleware": {
-        "providers.catalog",
-        "providers.companions",
-        "providers.base",
-        "providers.errors",
-        "providers.migration",
-        "providers.monitoring",
-        "providers.slots",
-    },
-    "providers.migration": {"providers.base"},
-    "providers.slots": set(),
-    "providers.summary": {"providers.base"},
-    "providers.monitoring": set(),
-    "providers.companions": set(),
+    "providers.middleware": {"providers.base", "providers.errors", *FEATURES},
+    **{name: {"providers.base", "providers.errors"} for name in FEATURES},
     "providers.released_names": {"providers.base"},
     "providers.clock_skew": {"providers.errors"},
     "providers.sizes": {"providers.base"},

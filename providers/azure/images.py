@@ -16,9 +16,10 @@ from providers.azure.http.errors import error_of
 from providers.azure.network import IMPLIED
 from providers.azure.paging import read_list
 from providers.azure.reading import COMPUTE_API
-from providers.catalog import ImageFacts, ImageKind, parse_image
 from providers.documents import mapping_in, mappings_in
+from providers.early_warnings import ImageFacts
 from providers.errors import Forbidden, NotFound, ProviderError
+from providers.images import ImageKind, parse_image
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.responses import Answer
     from providers.base import Document, ScaleSetRef
-    from providers.catalog import Image
+    from providers.images import Image
 
 GALLERY_API = "2023-07-03"
 

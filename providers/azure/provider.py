@@ -61,7 +61,7 @@ if TYPE_CHECKING:
         SweepOperation,
         TrafficChange,
     )
-    from providers.catalog import CapacityReservation, ImageFacts
+    from providers.early_warnings import CapacityReservation, ImageFacts
     from providers.migration.interface import OldSet, OldVmChange
     from providers.monitoring.interface import MetricQuestion, MetricSeries
     from providers.slots.resources import DiskGrowth, ResourceRequest, SlotResource

@@ -14,7 +14,7 @@ from providers.azure.paging import read_list, read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
 from providers.azure.summary.vm_states import StatePage, states_of
 from providers.base import ScaleSetRef
-from providers.catalog import CapacityReservation
+from providers.early_warnings import CapacityReservation
 from providers.errors import NotFound, ProviderError
 
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""Data collection rules, backup vaults, backend health and NAT ports. ``providers.middleware.CompanionProvider`` has the calls.
+"""Data collection rules, backup vaults, backend health and NAT ports.
 
 The ids in these calls come from specs and tags. A provider checks them with ``is_id_of`` before it sends a request.
 """
@@ -8,10 +8,12 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
+
+    from providers.base import Instance, ScaleSetRef
 
 NAME = r"[\w().-]*[\w()-]"
 """One segment of a path, which cannot be ``..``."""
@@ -124,3 +126,40 @@ class StopProtection:
 
 
 CompanionChange: TypeAlias = Associate | Dissociate | Protect | StopProtection
+
+
+@runtime_checkable
+class CompanionProvider(Protocol):
+    """A provider that knows the services beside a scale set. Providers need not have these methods.
+
+    Lists are whole, or an error; a missing resource is ``NotFound``.
+    These services have rate limits of their own. They raise ``Transient``, because ``Throttled`` stops all work on a fleet.
+    """
+
+    async def associations(self, ref: ScaleSetRef, rule: str) -> Sequence[Association]:
+        """List the associations of a data collection rule."""
+        ...
+
+    async def vault(self, ref: ScaleSetRef, vault: str) -> Vault:
+        """List the VMs in a vault."""
+        ...
+
+    async def vm_exists(self, ref: ScaleSetRef, name: str) -> bool:
+        """Whether the resource group has a VM of this name now, in the scale set or not."""
+        ...
+
+    async def change_companion(self, ref: ScaleSetRef, change: CompanionChange) -> None:
+        """Send one change. Those of a vault complete later."""
+        ...
+
+    async def backend_health(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> frozenset[str] | None:
+        """Return which of these instances are in a backend pool and pass all its probes; None if it has no probe."""
+        ...
+
+    async def nat_ports(
+        self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
+    ) -> Mapping[str, Sequence[NatPort]]:
+        """Return the ports that the NAT rules of a load balancer's backend pool give these instances, by name."""
+        ...

@@ -1,20 +1,21 @@
 """The values for an *old set*: a Uniform scale set or an availability set whose work a fleet takes over.
 
-A provider supports them with the methods of ``middleware.OldSetControl``. None of these deletes or reconfigures a VM.
+A provider supports them with the methods of ``OldSetControl``. None of these deletes or reconfigures a VM.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from providers.base import Health, PowerState, ProvisioningState
+from providers.errors import Rejected
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.base import Lock
+    from providers.base import Lock, Provider, ScaleSetRef
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,3 +89,25 @@ class OldVmChange:
 def is_availability_set(set_id: str) -> bool:
     """Whether the ARM id of an old set is that of an availability set."""
     return set_id.lower().split("/")[-2] == "availabilitysets"
+
+
+@runtime_checkable
+class OldSetControl(Protocol):
+    """A provider that supports migrations. Providers need not have these methods."""
+
+    async def old_set(self, ref: ScaleSetRef, set_id: str, *, traffic: bool) -> OldSet | None:
+        """Return the old set for the fleet ``ref``; None if it does not exist. Raises an error if VMs are missing in the answer."""
+        ...
+
+    async def change_old_vm(self, ref: ScaleSetRef, change: OldVmChange) -> None:
+        """Start the action."""
+        ...
+
+
+def old_set_control(provider: Provider) -> OldSetControl:
+    """Return a provider with its methods for migrations. Raises ``Rejected`` if it has none."""
+    if not isinstance(provider, OldSetControl):
+        raise Rejected(
+            "MigrationNotSupported", "this provider cannot migrate; remove spec.migrateFrom"
+        )
+    return provider

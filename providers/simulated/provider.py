@@ -5,8 +5,9 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
-from providers.catalog import ImageFacts, ImageKind, parse_image
+from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
+from providers.images import ImageKind, parse_image
 from providers.simulated.companions.provider import SimulatedCompanions
 from providers.simulated.model.scenario import Call
 from providers.simulated.world import images
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
         SweepOperation,
         TrafficChange,
     )
-    from providers.catalog import CapacityReservation
+    from providers.early_warnings import CapacityReservation
     from providers.migration.interface import OldSet, OldVmChange
     from providers.monitoring.interface import MetricQuestion, MetricSeries
     from providers.simulated.region import SimulatedRegion

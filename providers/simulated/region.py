@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from providers import regions
 from providers.base import Catalog, ScaleSetRef, ScaleSetSnapshot
-from providers.catalog import parse_image
 from providers.errors import ProviderError
+from providers.images import parse_image
 from providers.simulated.actions import creations, deletions, operations, orphans
 from providers.simulated.model import error_texts, locks, scale_sets
 from providers.simulated.model.clock import VirtualClock

@@ -1,6 +1,6 @@
 """Disks, snapshots and NICs that exist without a VM, and that a new VM attaches.
 
-A provider with the methods of ``middleware.SlotControl`` guarantees that ``create`` refuses a VM whose disk or NIC another VM has, and that a missing
+A provider with the methods of ``SlotControl`` guarantees that ``create`` refuses a VM whose disk or NIC another VM has, and that a missing
 disk is never created in its place.
 """
 
@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+
+from providers.errors import Rejected
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
+
+    from providers.base import Provider, ScaleSetRef
 
 
 class InGroup(Protocol):
@@ -99,3 +103,33 @@ class DiskGrowth:
 
     id: str
     size_gib: int
+
+
+@runtime_checkable
+class SlotControl(Protocol):
+    """A provider that can keep disks and NICs for later VMs. Providers need not have these methods."""
+
+    async def slot_resources(
+        self, ref: ScaleSetRef, ids: Sequence[str], prefixes: Sequence[str] = ()
+    ) -> tuple[SlotResource, ...]:
+        """Read resources by id, which is always current; those that do not exist are left out.
+
+        So are read the listed disks of the resource group whose names begin with one of ``prefixes``. The list may be outdated.
+        """
+        ...
+
+    async def put_slot_resource(
+        self, ref: ScaleSetRef, request: ResourceRequest | DiskGrowth
+    ) -> None:
+        """Start a change. Raises ``Conflict`` for a disk or snapshot to create that exists, and changes nothing then."""
+        ...
+
+
+def slot_control(provider: Provider) -> SlotControl:
+    """Return a provider with its methods for slots. Raises ``Rejected`` if it has none."""
+    if not isinstance(provider, SlotControl):
+        raise Rejected(
+            "SlotsNotSupported",
+            "this provider cannot keep disks and NICs for later VMs; remove spec.identity",
+        )
+    return provider

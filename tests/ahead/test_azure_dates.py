@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from providers.catalog import CapacityReservation, ImageFacts
+from providers.early_warnings import CapacityReservation, ImageFacts
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, azure_setup
 from tests.providers.lifecycle_contract import with_version

@@ -16,7 +16,8 @@ from controller.core.report.conditions import PassFacts, StopCause, conditions_a
 from controller.engine.reconcile.reconciler import apply_plan, run_pass
 from controller.engine.services.hook_definition import HookDefinition
 from controller.engine.services.lookups import Lookups
-from providers.catalog import CapacityReservation, Catalog, ImageFacts, NetworkFacts, SubnetFacts
+from providers.catalog import Catalog, NetworkFacts, SubnetFacts
+from providers.early_warnings import CapacityReservation, ImageFacts
 from providers.emulator.certificate import make_certificates
 from providers.errors import Transient
 from providers.middleware import Middleware

@@ -15,7 +15,6 @@ import pytest
 
 from providers.base import (
     Health,
-    ImageReader,
     InstallExtension,
     InstallPatches,
     LockLevel,
@@ -24,11 +23,11 @@ from providers.base import (
     RemoveExtension,
     SetUserData,
     TrafficChange,
-    TrafficControl,
 )
 from providers.errors import Conflict, Forbidden, Locked, NotFound, ProviderError, Rejected
-from providers.middleware import ImageVersionReader
+from providers.images import ImageReader, ImageVersionReader
 from providers.simulated.model.scenario import Cure, PoolFault, PoolProblem, RefusedChange
+from providers.traffic import TrafficControl
 from tests.providers.cloud_under_test import create_instance, create_scale_set, list_instances
 from tests.providers.region_setup import BALANCER, GALLERY_IMAGE, IMAGES, POOL, a_request, run
 

@@ -60,7 +60,7 @@ from controller.web.allowed_hosts import AllowedHosts
 from controller.web.metrics import Metrics, MetricsSnapshot
 from controller.web.routes import ServerContext, pages_of, routes_of
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
-from providers.base import ScaleSetLister
+from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

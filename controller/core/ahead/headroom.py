@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Forecast, Observed
     from controller.spec.values import Fleet, Pool
     from providers.base import Catalog, NetworkFacts, SizeFacts
-    from providers.catalog import CapacityReservation
+    from providers.early_warnings import CapacityReservation
 
 
 @dataclass(frozen=True, slots=True)

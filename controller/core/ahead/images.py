@@ -12,8 +12,8 @@ from controller.core.model.tags import created_from
 from controller.core.records import versions
 from controller.core.records.progress import State, key_of_pool, read_progress
 from controller.core.report.scaling.conditions import of_pool
-from providers.catalog import ImageKind, parse_image
 from providers.documents import mapping_in
+from providers.images import ImageKind, parse_image
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from controller.core.records.progress import Progress
     from controller.spec.values import Fleet, Pool
     from providers.base import Document
-    from providers.catalog import ImageFacts
+    from providers.early_warnings import ImageFacts
 
 NOTICE = timedelta(days=90)
 

@@ -15,8 +15,7 @@ from controller.core.records.counts import with_counts
 from controller.core.safety.network_preflight import needs_of
 from controller.engine.services.hook_definition import hooks_of
 from providers.base import NetworkQuestion
-from providers.catalog import ImageFacts
-from providers.middleware import ExpiryReader
+from providers.early_warnings import ExpiryReader, ImageFacts
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator

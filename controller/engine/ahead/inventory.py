@@ -10,7 +10,7 @@ from controller.core.ahead import images
 from controller.core.model.existing_set import as_it_exists
 from controller.engine.ahead.early_warnings import look_up_image
 from controller.engine.services.lookups import Lookups
-from providers.catalog import ImageFacts
+from providers.early_warnings import ImageFacts
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from controller.core.companion_values.state import CompanionMemory, Listing, PoolHealth
 from controller.core.companions import reads, records
 from controller.core.members import backend_health
-from providers.companions.interface import RULES, is_id_of
+from providers.companions.interface import RULES, CompanionProvider, is_id_of
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
-from providers.middleware import CompanionProvider, Middleware
+from providers.middleware import Middleware
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory, Observed

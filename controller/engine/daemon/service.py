@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from controller.engine.system.systemd import Notifier
     from controller.sources.base import SpecSource
     from controller.spec.values import Controller
-    from providers.base import ScaleSetLister
+    from providers.observation import ScaleSetLister
 
 MAX_SHUTDOWN_SECONDS = 20.0
 """The longest clean shutdown. Kubernetes allows 30 seconds, systemd 90."""

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
     from controller.engine.system.clock import DaemonClock
     from controller.spec.values import Controller, Fleet
-    from providers.base import Provider, ScaleSetLister, ScaleSetRef
+    from providers.base import Provider, ScaleSetRef
+    from providers.observation import ScaleSetLister
 
 KEPT_SECONDS = 60.0
 """How long a list is used, so that hundreds of new fleets need few requests."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.records import versions
 from providers.errors import ProviderError
-from providers.middleware import ImageVersionReader
+from providers.images import ImageVersionReader
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Observed

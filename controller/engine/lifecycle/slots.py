@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.slots import reads
-from providers.middleware import slot_control
+from providers.slots.resources import slot_control
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Observed

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.observed import BackendPool
 from controller.core.replace import reads
-from providers.base import ImageReader, TrafficControl
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
+from providers.images import ImageReader
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory, Observed

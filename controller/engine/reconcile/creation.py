@@ -27,7 +27,7 @@ from controller.engine.reconcile.outcome import (
     not_sent,
     refused,
 )
-from providers.base import TrafficChange, TrafficControl
+from providers.base import TrafficChange
 from providers.errors import (
     PRECONDITION_FAILED,
     CallError,
@@ -44,8 +44,8 @@ from providers.errors import (
     Rejected,
     Throttled,
 )
-from providers.middleware import slot_control
-from providers.slots.resources import ResourceType
+from providers.slots.resources import ResourceType, slot_control
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -28,7 +28,8 @@ from controller.core.safety import network_preflight
 from controller.engine.system.deadline import DeadlinePassed
 from providers.base import OrphanQuery
 from providers.errors import CallError, Forbidden, ProviderError, Rejected, Throttled, Transient
-from providers.middleware import old_set_control, reads_parts
+from providers.middleware import reads_parts
+from providers.migration.interface import old_set_control
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Catalog, OrphanedResource, Provider, ScaleSet, ScaleSetSnapshot
-    from providers.middleware import PartReader
+    from providers.observation import PartReader
 
 ATTEMPTS = 4
 """How often a read is tried in one pass."""

@@ -27,7 +27,7 @@ from controller.engine.reconcile.outcome import (
 )
 from controller.engine.reconcile.scale_set_writes import has_counts, write_settled
 from controller.spec.values import Action
-from providers.base import TagChange, TrafficChange, TrafficControl
+from providers.base import TagChange, TrafficChange
 from providers.errors import (
     Forbidden,
     Locked,
@@ -37,8 +37,8 @@ from providers.errors import (
     QuotaExceeded,
     Rejected,
 )
-from providers.middleware import old_set_control
-from providers.migration.interface import OldVmAction
+from providers.migration.interface import OldVmAction, old_set_control
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -15,7 +15,7 @@ from controller.core.plan import plan
 from controller.core.scale.batches import MAX_DELETE_BATCH, delete_batch
 from controller.engine.reconcile.observe import with_retries
 from controller.spec.values import Action
-from providers.base import ProtectionReader
+from providers.protection import ProtectionReader
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -13,8 +13,8 @@ from controller.core.records import values
 from controller.core.records.progress import read_progress
 from controller.core.waves.overview import build_overview, is_edited, takes_part
 from controller.core.waves.record import Status
-from providers.base import ScaleSetLister
 from providers.errors import ProviderError
+from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence

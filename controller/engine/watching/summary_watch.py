@@ -19,8 +19,8 @@ from controller.engine.lease.fleet_lease import may_observe
 from controller.engine.system.clock import sleep_unless
 from controller.engine.watching.summaries import Summaries
 from controller.engine.watching.tag_watch import SETS_PER_SECOND, TagDifferences
-from providers.base import ScaleSetLister
 from providers.errors import ProviderError, Throttled, Transient
+from providers.observation import ScaleSetLister
 from providers.summary.interface import StateLister, SummaryReader, summary_of
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from providers.catalog import parse_image
+from providers.images import parse_image
 
 if TYPE_CHECKING:
     from providers.base import Document, Json

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from providers import regions
 from providers.base import ScaleSetRef
-from providers.catalog import Image, ImageKind
 from providers.emulator.compute.galleries import existing_image
 from providers.emulator.disks.documents import tier_of
 from providers.emulator.http.emulator import GROUP
@@ -20,6 +19,7 @@ from providers.emulator.http.routes import Route
 from providers.emulator.http.spelling import DISK_SKUS
 from providers.emulator.images.marketplace import IMAGES
 from providers.emulator.rules.marketplace import is_known
+from providers.images import Image, ImageKind
 from providers.limits import size_limits
 from providers.simulated.model import error_texts
 from providers.simulated.model.offers import sizes_in

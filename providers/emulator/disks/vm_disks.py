@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.catalog import ImageKind
 from providers.documents import mapping_in, mappings_in
+from providers.images import ImageKind
 from providers.simulated.model.documents import copy_document
 from providers.simulated.model.lifecycle import Phase
 from providers.simulated.world import images

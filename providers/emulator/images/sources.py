@@ -6,13 +6,13 @@ import re
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from providers.catalog import ImageKind
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import (
     entity_missing,
     required,
 )
 from providers.emulator.stored.lookup import resource
+from providers.images import ImageKind
 from providers.simulated.model import error_texts
 from providers.simulated.world.images import image_of
 

@@ -6,12 +6,12 @@ import re
 from typing import TYPE_CHECKING
 
 from providers import limits
-from providers.catalog import ImageKind
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import ArmError, required
 from providers.emulator.rules.guests import check_os_profile
 from providers.emulator.rules.marketplace import check_image
 from providers.emulator.rules.resources import invalid, not_allowed
+from providers.images import ImageKind
 from providers.simulated.world.images import image_of
 from providers.sizes import size_facts
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.base import SizeFacts
-    from providers.catalog import Image
+    from providers.images import Image
     from providers.simulated.model.scenario import Scenario
 
 _MAX_LUN = 63

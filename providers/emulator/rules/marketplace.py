@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from providers.catalog import ImageKind
 from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError
+from providers.images import ImageKind
 from providers.simulated.model import error_texts
 from providers.simulated.world.images import image_of
 

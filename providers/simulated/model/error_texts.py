@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.catalog import ImageKind
 from providers.errors import (
     Conflict,
     Forbidden,
@@ -21,6 +20,7 @@ from providers.errors import (
     Throttled,
     Transient,
 )
+from providers.images import ImageKind
 from providers.simulated.model.records import Problem
 from providers.simulated.model.scenario import Allocation
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from providers.base import ScaleSetRef
-    from providers.catalog import Image
+    from providers.images import Image
     from providers.simulated.model.quota import Shortage
 
 _GUIDANCE = "Read more about improving likelihood of allocation success at http://aka.ms/allocation-guidance"

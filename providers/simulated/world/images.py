@@ -5,14 +5,14 @@ from __future__ import annotations
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
-from providers.catalog import ImageKind, parse_image
 from providers.documents import mapping_in
+from providers.images import ImageKind, parse_image
 from providers.simulated.model import error_texts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.catalog import Image
+    from providers.images import Image
     from providers.simulated.model.scenario import ImageChange, Scenario
 
 _FIRST_GALLERY_VERSION = "1.0.0"

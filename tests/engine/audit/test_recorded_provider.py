@@ -33,9 +33,9 @@ from providers.base import (
     TrafficChange,
 )
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError, Rejected
-from providers.middleware import Call, Change, Middleware, slot_control
+from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
-from providers.slots.resources import DiskGrowth, ResourceRequest, ResourceType
+from providers.slots.resources import DiskGrowth, ResourceRequest, ResourceType, slot_control
 from tests.engine.audit.trails import a_trail, bodies
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
