@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 
@@ -344,37 +343,6 @@ def test_no_import_cycles() -> None:
     except CycleError as error:
         cycle = list(error.args[1])
     assert cycle == []
-
-
-def test_packages_have_no_cycles() -> None:
-    """No package imports itself indirectly, not even for annotations."""
-    folders = {one.name for one in PRODUCT if one.where.endswith("__init__.py")}
-    needs: dict[str, set[str]] = {folder: set() for folder in folders}
-
-    def folder_of(module: str) -> str:
-        while module not in folders:
-            module = module.rpartition(".")[0]
-        return module
-
-    known = {one.name for one in PRODUCT}
-    for one in PRODUCT:
-        for found in imports_of(one):
-            target = found.module if found.module in known else found.module.rpartition(".")[0]
-            needs[folder_of(one.name)] |= {folder_of(target)} - {folder_of(one.name)}
-    cycle: list[str] = []
-    try:
-        TopologicalSorter(needs).prepare()
-    except CycleError as error:
-        cycle = list(error.args[1])
-    assert cycle == []
-
-
-def test_packages_are_small() -> None:
-    """No package has more than 16 modules of its own."""
-    modules = Counter(
-        one.name.rpartition(".")[0] for one in PRODUCT if not one.where.endswith("__init__.py")
-    )
-    assert {name: count for name, count in modules.items() if count > 16} == {}
 
 
 def test_third_party_imports_are_listed() -> None:

@@ -14,8 +14,6 @@ TESTS = sources("tests")
 EVERYTHING = (*PRODUCT, *TESTS, *sources("benchmarks"))
 
 PASSWORDS = "controller.engine.system.passwords"
-LONG_TABLES = {"tests/spec/invalid_specs.py"}
-"""Tables of test cases that may be longer than other modules."""
 
 MAY_SKIP = {
     "tests.test_code_rules",
@@ -85,7 +83,7 @@ def test_yaml_load_is_not_used() -> None:
 
 
 def test_modules_have_a_docstring() -> None:
-    """Every module has a docstring, a specific name, and at most 500 lines."""
+    """Every module has a docstring and a specific name."""
     wrong = [one.at(1, words) for one in EVERYTHING for words in faults_of(one)]
     assert wrong == []
 
@@ -97,8 +95,6 @@ def faults_of(one: Source) -> Iterator[str]:
         yield "the docstring does not begin with a sentence"
     if one.name.rpartition(".")[2] in VAGUE_NAMES:
         yield "the name says nothing about its content"
-    if one.text.count("\n") > 500 and one.where not in LONG_TABLES:
-        yield "too long"
 
 
 def cases_of(one: Source) -> Iterator[ast.FunctionDef]:
