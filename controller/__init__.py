@@ -3,13 +3,13 @@
 docs/architecture.md describes the packages, and the path of a reconcile pass through them.
 """
 
-import os
 import sys
 from importlib.util import find_spec
+from pathlib import Path
 
 # `python -m controller` imports this file before the launcher can check anything, and prefers the current directory.
 _origin = getattr(find_spec("providers"), "origin", None)
-if _origin and not os.path.isfile(_origin.removesuffix("__init__.py") + "moved.tsv"):  # noqa: PTH113 -- pathlib is slow to import
+if _origin and not Path(_origin).with_name("moved.tsv").is_file():
     _problem = f"evenkeel: the Python package `providers` is not Evenkeel's: {_origin}"
     raise SystemExit(_problem) if sys.argv[:1] == ["-m"] else ImportError(_problem)
 

@@ -13,10 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.harness.distribution import SLOW_SECONDS, Cost, distribute
-from tests.harness.fast_dataclasses import speed_up_dataclasses
-from tests.harness.library_caches import remember_protocol_members, share_compiled_templates
 from tests.harness.preloaded_program import share_with_workers
-from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -73,11 +70,7 @@ def pytest_read_constants_once(config: pytest.Config) -> Generator[None, object,
 
 
 def pytest_collection_finish() -> None:
-    """Speed up dataclasses and libraries, and collect garbage less often. Modules and tests live until the end."""
-    if "PYTEST_XDIST_WORKER" in os.environ and not THOROUGH:
-        speed_up_dataclasses()
-        share_compiled_templates()
-        remember_protocol_members()
+    """Collect garbage less often. Modules and tests live until the end."""
     gc.freeze()
     gc.set_threshold(50_000, 20, 20)
     gc.enable()

@@ -6,7 +6,9 @@ exceptions end here: users never see a traceback.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
+import gc
 import io
 import os
 import signal
@@ -17,7 +19,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from controller.cli.command_table import COMMANDS, GROUPS
-from controller.cli.loading.process import prepare_process
 from controller.cli.terminal.exit_codes import EXIT_CODES, CommandError, Exit
 from controller.cli.terminal.standard_output import (
     CommandGroup,
@@ -95,6 +96,9 @@ def exit_code_of(run: Callable[[], object], arguments: Sequence[str] = ()) -> in
 _SYSTEM_FILE = "/etc/evenkeel/config.yaml"
 """The same as in ``config_file``, which is imported only if there is a config file."""
 
+_YOUNG_OBJECTS = 200_000
+"""New objects between two garbage collections. With Python's 700, a short command collects hundreds of times and finds nothing."""
+
 _HELP_COLUMNS = 80
 
 _HELP = """Keep fleets of Azure VMs in the state that their YAML specs describe.
@@ -141,21 +145,17 @@ def cli(context: click.Context, config_file: str | None) -> None:
 
 def main() -> None:
     """Run the installed program."""
-    prepare_process()
+    gc.set_threshold(_YOUNG_OBJECTS)
+    # Otherwise Python searches all objects for cycles several times while it exits.
+    atexit.register(gc.freeze)
+    # Otherwise pydantic reads the metadata of all installed packages, and shows specs to any plugin among them.
+    os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
     signal.signal(signal.SIGTERM, _terminate)
     replace_closed_streams()
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")
-    cli.main(terminal_width=_help_width())
-
-
-def _help_width() -> int | None:
-    """Return the width of help texts if it is the usual one. For others, click imports ``shutil``, which is slow."""
-    with contextlib.suppress(OSError):
-        if os.get_terminal_size(1).columns < _HELP_COLUMNS:
-            return None
-    return None if "COLUMNS" in os.environ else _HELP_COLUMNS - 2
+    cli.main()
 
 
 def _show(error: click.ClickException, arguments: Sequence[str]) -> None:

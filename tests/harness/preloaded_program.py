@@ -24,7 +24,6 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from tests.harness.fast_dataclasses import speed_up_dataclasses
 from tests.harness.source_files import ROOT
 from tests.harness.thorough import THOROUGH
 
@@ -41,9 +40,6 @@ IMPORTED = (
     "controller.cli.inspect.print_items",
     "controller.cli.inspect.removed_specs",
     "controller.cli.inspect.wait_for_fleets",
-    "controller.cli.loading.deferred_dataclasses",
-    "controller.cli.loading.deferred_patterns",
-    "controller.cli.loading.own_modules",
     "controller.cli.output.progress",
     "controller.cli.simulation.run_rollout",
     "controller.cli.simulation.run_simulation",
@@ -174,7 +170,6 @@ def preload() -> None:
     for name in cli.list_commands(context):
         cli.get_command(context, name)
     compile_specs([SourceFile("web.yaml", (ROOT / "specs" / "web.yaml").read_bytes())])
-    speed_up_dataclasses()
 
 
 def serve(listening: int) -> None:

@@ -1,1 +1,0 @@
-"""Settings of the process that shorten the start of the program."""
