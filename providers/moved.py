@@ -7,9 +7,11 @@ exists under its name and has renamed members forwards them by ``__getattr__ = m
 from __future__ import annotations
 
 import sys
+import warnings
 from functools import cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec
+from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING
 
@@ -20,8 +22,6 @@ if TYPE_CHECKING:
 @cache
 def moved_names(package: str) -> dict[str, str]:
     """New dotted names by old ones: ``a.b`` is a module, ``a.b:C`` a class, function or constant of it."""
-    from pathlib import Path
-
     text = (Path(__file__).parent.parent / package / "moved.tsv").read_text(encoding="utf-8")
     rows = (line.partition("\t") for line in text.splitlines() if not line.startswith("#"))
     return {old: new for old, _, new in rows}
@@ -82,8 +82,6 @@ class _Finder:
 
 
 def _warn(old: str, new: str) -> None:
-    import warnings
-
     warnings.warn(f"{old} is now {new}", DeprecationWarning, stacklevel=3)
 
 

@@ -385,8 +385,6 @@ def test_declared_packages_are_known() -> None:
 
 
 _WHILE_A_DAEMON_STARTS = {
-    "controller.cli.change.run_daemon",
-    "controller.cli.cost.option",
     "controller.engine.setup.compose",
     "controller.engine.setup.leases",
     "providers.azure.http.pipeline",

@@ -13,13 +13,16 @@ import io
 import os
 import signal
 import sys
+import traceback
 from importlib import import_module
+from importlib.metadata import version
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from controller.cli.command_table import COMMANDS, GROUPS
 from controller.cli.terminal.exit_codes import EXIT_CODES, CommandError, Exit
+from controller.cli.terminal.screen import shorten, shorten_words
 from controller.cli.terminal.standard_output import (
     CommandGroup,
     flush_messages,
@@ -27,6 +30,7 @@ from controller.cli.terminal.standard_output import (
     replace_closed_streams,
     write,
 )
+from controller.formats.redact import redact_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -159,9 +163,6 @@ def main() -> None:
 
 
 def _show(error: click.ClickException, arguments: Sequence[str]) -> None:
-    from controller.cli.terminal.screen import shorten_words
-    from controller.formats.redact import redact_text
-
     if isinstance(error, CommandError):
         message = _shortened(redact_text(error.message), arguments)
         CommandError(message, hint=error.hint, command=error.command).show()
@@ -175,8 +176,6 @@ def _show(error: click.ClickException, arguments: Sequence[str]) -> None:
 
 def _shortened(message: str, arguments: Sequence[str]) -> str:
     """Shorten the arguments in a message. The value of an option can be a part of its argument."""
-    from controller.cli.terminal.screen import shorten
-
     for one in arguments:
         for value in (one, one.partition("=")[2]):
             for form in (value.strip(), value.strip().lower(), repr(value.strip())[1:-1]):
@@ -202,8 +201,6 @@ def _stopped(reason: BaseException) -> Exit:
 def _version(context: click.Context, *, requested: bool) -> None:
     if not requested:
         return
-    from importlib.metadata import version
-
     write(f"evenkeel {version('evenkeel')}")
     context.exit()
 
@@ -213,8 +210,6 @@ def _terminate(_signal: int, _frame: FrameType | None) -> NoReturn:
 
 
 def _report(sentence: str) -> None:
-    from controller.formats.redact import redact_text
-
     with contextlib.suppress(OSError):
         click.echo(redact_text(f"evenkeel: {sentence}"), err=True)
 
@@ -223,8 +218,6 @@ def _words_of(error: Exception) -> str:
     """Describe an exception: a file that cannot be used, or else a bug, with its type and the line that raised it."""
     if isinstance(error, OSError) and error.filename is not None:
         return f"{os.fsdecode(error.filename)}: {error.strerror}"
-    import traceback
-
     frames = traceback.extract_tb(error.__traceback__)
     place = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else "an unknown place"
     where = place[place.rfind("controller/") :] if "controller/" in place else place

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from controller.web.actions.identity import Access, TokenFileError, read_tokens
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from controller.web.actions.identity import Access
 
 _OF_BROWSERS = re.compile(
     r"host|origin|referer|cookie|authorization|user-agent|connection|(accept|content|sec)(-.*)?"
@@ -108,8 +109,6 @@ def _access(
         raise click.UsageError("--action-users needs names, and --user-header")
     if file is None and not header:
         return None
-    from controller.web.actions.identity import Access, TokenFileError, read_tokens
-
     try:
         if file is not None:
             read_tokens(file)

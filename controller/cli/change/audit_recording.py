@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.engine.audit.trail import Trail, TrailError, TrailHeldError, Writer
+from controller.engine.history.auditor import Auditor
 from controller.engine.system.state_directory import AUDIT_FILE, prepare_directory, trail_of
 from controller.engine.system.users import actor_of
 from controller.sources.files.links import nearest_directory
@@ -69,8 +70,6 @@ def recorded(
         if trail is None:
             yield None
             return
-        from controller.engine.history.auditor import Auditor
-
         yield Auditor(
             trail,
             actor,

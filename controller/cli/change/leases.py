@@ -10,7 +10,15 @@ from typing import TYPE_CHECKING, TypeVar
 
 import click
 
+from controller.cli.inspect.open_provider import FAILURE_CODES
 from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.engine.gate.lease_fence import with_lease
+from controller.engine.lease.fleet_lease import key_of
+from controller.engine.reconcile.pass_report import failure_verdict
+from controller.engine.services.fenced import fenced_services
+from controller.engine.setup.compose import CompositionError
+from controller.engine.setup.leases import LeaseSettings, command_lease, while_holding
+from providers.errors import LeaseHeld, ProviderError
 from providers.leases import LeaseAddress, LeaseAddressError
 
 if TYPE_CHECKING:
@@ -19,7 +27,6 @@ if TYPE_CHECKING:
 
     from controller.cli.options.definitions import ProviderOptions
     from controller.engine.setup.compose import Composition
-    from controller.engine.setup.leases import LeaseSettings
     from controller.spec.values import Fleet
 
 DEFAULT_STATE_DIRECTORY = ".evenkeel"
@@ -45,8 +52,6 @@ class LeaseOptions:
 
         A simulated region needs no lease, because its file is locked while it is used. A dry run needs none either.
         """
-        from controller.engine.setup.leases import LeaseSettings
-
         default = "file" if source.provider == "azure" else "none"
         return LeaseSettings(
             lease="none" if dry_run else self.where or default,
@@ -127,15 +132,6 @@ class FleetLeases:
 
         The provider and the services that ``work`` gets make changes only while the leases are valid.
         """
-        from controller.cli.inspect.open_provider import FAILURE_CODES
-        from controller.engine.gate.lease_fence import with_lease
-        from controller.engine.lease.fleet_lease import key_of
-        from controller.engine.reconcile.pass_report import failure_verdict
-        from controller.engine.services.fenced import fenced_services
-        from controller.engine.setup.compose import CompositionError
-        from controller.engine.setup.leases import command_lease, while_holding
-        from providers.errors import LeaseHeld, ProviderError
-
         try:
             fleet_lease = command_lease(self.settings)
         except CompositionError as error:

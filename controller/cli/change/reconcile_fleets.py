@@ -5,32 +5,38 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from controller.cli.change.audit_recording import Recording, recorded
 from controller.cli.change.leases import FleetLeases, LeaseOptions
 from controller.cli.change.reconcile_output import Result, prepare_end_text, print_result
+from controller.cli.change.saved_plans import apply_saved, plan_from_observation, save_plan
 from controller.cli.cost.option import configured_prices
 from controller.cli.inspect.load_specs import load_specs, warn_about_hooks
 from controller.cli.inspect.observe_fleets import print_errors
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.inspect.pass_results import end_code, exit_code
+from controller.cli.inspect.removed_specs import removed_specs
 from controller.cli.options.definitions import DEFAULT_TIMEOUT_SECONDS
 from controller.cli.options.suggested_command import suggested_command
+from controller.cli.output.progress import DrainAnswers, progress
 from controller.cli.terminal.exit_codes import Exit
 from controller.cli.terminal.screen import shorten
+from controller.core.cost.estimate import with_cost
 from controller.core.later_steps import with_later_steps
 from controller.core.safety.approvals import is_token_of
+from controller.engine.daemon.pass_log import PassLog
 from controller.engine.reconcile.converge import converge
+from controller.engine.reconcile.manager_record import end_command
 from controller.engine.reconcile.other_fleets import fleets_of_command
 from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.setup.leases import mutation_seconds, this_controller
 from controller.sources.files.spec_files import STANDARD_INPUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from pathlib import Path
 
-    from controller.cli.change.audit_recording import Recording
     from controller.cli.inspect.load_specs import Loaded
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.output.progress import DrainAnswers
     from controller.cli.terminal.printer import Printer
     from controller.engine.reconcile.converge import Convergence
     from controller.engine.reconcile.pass_report import PassReport
@@ -68,8 +74,6 @@ class ReconcileRequest:
 
     def recording(self, fleets: Sequence[Fleet]) -> Recording:
         """What the audit trail of this command says about itself."""
-        from controller.cli.change.audit_recording import Recording
-
         in_specs = {token for one in fleets for token in (one.approval or "").split()}
         return Recording(
             audit=self.audit,
@@ -95,8 +99,6 @@ def reconcile(request: ReconcileRequest) -> int:
     result, _ = reconcile_fleets(request, fleets)
     result = replace(result, errors={**_spec_errors(specs), **result.errors}, removed=removed)
     if request.out is not None:
-        from controller.cli.change.saved_plans import save_plan
-
         save_plan(request.out, result)
     command = suggested_command("reconcile", *request.paths)
     print_result(result, printer, command=command, paths=" ".join(request.paths))
@@ -137,8 +139,6 @@ def with_later_passes(fleet: Fleet, report: PassReport) -> PassReport:
         return report
     plan = with_later_steps(fleet, report.observed, report.memory, report.plan)
     if (prices := configured_prices()) is not None:
-        from controller.core.cost.estimate import with_cost
-
         plan = with_cost(prices, fleet, report.observed, plan)
     return replace(report, plan=plan)
 
@@ -146,15 +146,11 @@ def with_later_passes(fleet: Fleet, report: PassReport) -> PassReport:
 def _removed(request: ReconcileRequest, specs: Loaded) -> tuple[Unplanned, ...]:
     if not request.base:
         return ()
-    from controller.cli.inspect.removed_specs import removed_specs
-
     return removed_specs(request.base, request.paths, specs)
 
 
 def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
     if request.observed is not None:
-        from controller.cli.change.saved_plans import plan_from_observation
-
         reports = plan_from_observation(request.observed, fleets)
         return Result(tuple(fleets), reports, dry_run=True)
     lease = request.leasing.settings(request.source, "reconcile")
@@ -175,9 +171,6 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
             )
             _log(request.printer, reports)
         return Result(tuple(fleets), reports, dry_run=True)
-    from controller.cli.change.audit_recording import recorded
-    from controller.engine.setup.leases import mutation_seconds, this_controller
-
     if request.source.provider == "azure":
         own = replace(this_controller(lease), is_converging=request.until_converged)
         fleets = [replace(fleet, controller=own) for fleet in fleets]
@@ -209,8 +202,6 @@ def _change(
 
     async def once(fenced: Composition) -> tuple[PassReport, ...]:
         if saved is not None:
-            from controller.cli.change.saved_plans import apply_saved
-
             return await apply_saved(saved, fleets, fenced, wrap_provider, plan_again=plan_again)
         return await reconcile_once(
             fleets,
@@ -229,9 +220,6 @@ def _change(
 def _until_converged(
     request: ReconcileRequest, leases: FleetLeases, wrap_provider: ProviderWrapper | None
 ) -> Result:
-    from controller.cli.output.progress import DrainAnswers, progress
-    from controller.engine.reconcile.manager_record import end_command
-
     printer, fleets = request.printer, leases.fleets
     timeout = DEFAULT_TIMEOUT_SECONDS if request.timeout is None else request.timeout
     named = {fleet.title: fleet for fleet in fleets}
@@ -273,8 +261,6 @@ def _with_log(
 def _log(printer: Printer, reports: Sequence[PassReport]) -> None:
     if not printer.verbose and printer.log_format == "console":
         return
-    from controller.engine.daemon.pass_log import PassLog
-
     log = PassLog(
         "json" if printer.log_format == "json" else "console", details=printer.verbose > 0
     )

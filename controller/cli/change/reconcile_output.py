@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from controller.cli.inspect.observe_fleets import fleet_views_of
+from controller.cli.output.plan_markdown import plan_markdown
+from controller.cli.output.plan_text import approval_lines, fleet_head, plan_text
 from controller.cli.output.zone_picture import current_rows, draw
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Create, Delete
@@ -16,6 +19,7 @@ from controller.core.report.spec_match import APPROVAL_NEEDED
 from controller.core.report.status import ConditionStatus
 from controller.engine.reconcile.converge import EndReason, waits_for_other_fleets
 from controller.engine.reconcile.outcome import Verb
+from controller.formats.documents.plan_document import plan_document
 from controller.formats.redact import ByName
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -108,16 +112,12 @@ def print_result(result: Result, printer: Printer, *, command: str, paths: str =
     if printer.output in {"json", "yaml"}:
         printer.document(document(result))
     elif printer.output == "markdown":
-        from controller.cli.output.plan_markdown import plan_markdown
-
         printer.data(
             plan_markdown(result.views, unplanned=result.unplanned, command=command, paths=paths)
         )
     elif result.ended is not None:
         printer.data(end_text(result, result.ended, printer.out, command=command))
     else:
-        from controller.cli.output.plan_text import plan_text
-
         text = plan_text(
             result.views,
             printer.out,
@@ -130,8 +130,6 @@ def print_result(result: Result, printer: Printer, *, command: str, paths: str =
 
 def document(result: Result) -> dict[str, Json]:
     """Return the plan document. After a pass that could change something, it also has the ``outcomes`` of each fleet."""
-    from controller.formats.documents.plan_document import plan_document
-
     made = plan_document(result.plans, result.errors, result.fleets)
     if result.removed:
         made["removed"] = [{"fleet": one.fleet, "why": one.why} for one in result.removed]
@@ -200,8 +198,6 @@ def prepare_end_text() -> None:
 
 def end_text(result: Result, ended: Convergence, screen: Screen, *, command: str) -> str:
     """Return the final state of each fleet, and why no more passes were made."""
-    from controller.cli.inspect.observe_fleets import fleet_views_of
-
     blocks = [
         _final_state(fleet_view, screen, command)
         for fleet_view in fleet_views_of(result.fleets, result.reports)
@@ -261,8 +257,6 @@ def _next_window(report: PassReport) -> datetime | None:
 
 
 def _final_state(fleet_view: FleetView, screen: Screen, command: str) -> list[str]:
-    from controller.cli.output.plan_text import approval_lines, fleet_head
-
     view = PlanView(fleet_view.plan, fleet_view.observed_fleet)
     lines = fleet_head(view, screen)
     lines += draw(current_rows(fleet_view.plan, fleet_view.observed_fleet), screen)

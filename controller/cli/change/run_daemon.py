@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, TextIO
 
 from controller.cli.change.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.inspect.open_provider import FAILURE_CODES, open_provider
+from controller.cli.notices.server import serve_notices
+from controller.cli.notify.receivers import check_urls, start_notifications
 from controller.cli.options.config_hooks import (
     configured_hooks,
     configured_metrics,
@@ -32,6 +34,7 @@ from controller.engine.daemon.service import Service, ServiceSettings, version_o
 from controller.engine.gate.call_counts import MeteringMiddleware
 from controller.engine.metrics.sampler import MetricSettings
 from controller.engine.metrics.spec_check import check_metrics
+from controller.engine.notices.inbox import Inbox
 from controller.engine.setup.compose import CompositionError
 from controller.engine.setup.leases import (
     daemon_lease,
@@ -70,7 +73,6 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.terminal.printer import Printer
     from controller.engine.lease.fleet_lease import FleetLease
-    from controller.engine.notices.inbox import Inbox
     from controller.engine.setup.compose import Composition
     from controller.engine.setup.leases import LeaseSettings
     from controller.engine.setup.sources import SourceKind
@@ -112,8 +114,6 @@ def run(request: RunRequest) -> int:
     printer.message(f"evenkeel: {request.source.sentence}")
     lease = request.leasing.settings(request.source, "run", dry_run=request.dry_run)
     if configured_receivers() and not request.dry_run:
-        from controller.cli.notify.receivers import check_urls
-
         check_urls(configured_receivers())
     raise_open_file_limit()
     limit_heaps(os.environ)
@@ -247,8 +247,6 @@ class _Run:
     def _inbox(self) -> Inbox | None:
         if self.request.notices is None:
             return None
-        from controller.engine.notices.inbox import Inbox
-
         return Inbox(self.composition.clock, self.request.notices.early_percent)
 
     async def _serve_notices(
@@ -256,8 +254,6 @@ class _Run:
     ) -> StatusServer | None:
         if self.request.notices is None or inbox is None:
             return None
-        from controller.cli.notices.server import serve_notices
-
         settings = self._server_settings()
         server = await serve_notices(self.request.notices, service, inbox, log, settings)
         self.request.printer.message(f"evenkeel: eviction notices at {server.url}")
@@ -266,8 +262,6 @@ class _Run:
     def _notify(self, service: Service, log: PassLog) -> asyncio.Task[None] | None:
         if self.request.dry_run or not (receivers := configured_receivers()):
             return None
-        from controller.cli.notify.receivers import start_notifications
-
         simulated = not self._is_azure or bool(self.request.source.arm_url)
         return start_notifications(
             receivers, service.store, self.composition, self.state, log, simulated=simulated

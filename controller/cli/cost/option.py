@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.cost.load_prices import PriceFile
+
 if TYPE_CHECKING:
     from controller.core.prices.values import Prices
 
@@ -15,8 +17,6 @@ _KEY = "evenkeel.prices"
 def _remember(context: click.Context, parameter: click.Parameter, given: str | None) -> None:
     if not given or given == "none" or context.resilient_parsing:
         return
-    from controller.cli.cost.load_prices import PriceFile
-
     context.meta[_KEY] = file = PriceFile(given)
     if context.get_parameter_source(parameter.name or "") is click.core.ParameterSource.COMMANDLINE:
         file.require()

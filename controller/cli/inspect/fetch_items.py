@@ -6,8 +6,12 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from controller.cli.inspect.daemon_client import Server, known_fleets, objects
+from controller.cli.inspect.observe_fleets import observe_fleets
+from controller.cli.output.list_items import items_of
 from controller.cli.terminal.exit_codes import CommandError, Exit
 from controller.core.desired.selector import Selector
+from controller.engine.system.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -58,9 +62,6 @@ def fetch_items(request: ViewRequest, printer: Printer) -> ViewResult:
 
 
 def _from_provider(request: ViewRequest, printer: Printer) -> ViewResult:
-    from controller.cli.inspect.observe_fleets import observe_fleets
-    from controller.cli.output.list_items import items_of
-
     selector = request.selector if request.selector.terms else None
     result = observe_fleets(
         request.paths,
@@ -88,8 +89,6 @@ def _from_daemon(request: ViewRequest, url: str) -> ViewResult:
 
 def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
     """Fetch from a daemon, and yield each page when it arrives. Raises ``CommandError``."""
-    from controller.cli.inspect.daemon_client import Server, objects
-
     server, filters, names = Server(url), _filters(request), None
     if request.kind == "fleets" or request.names or request.selector.terms:
         found = server.listing("fleets", **filters)
@@ -120,8 +119,6 @@ def _filters(request: ViewRequest) -> dict[str, str | Sequence[str]]:
 
 def _selected(fleets: Sequence[Item], request: ViewRequest) -> list[Item]:
     """Return the requested fleets. Raises ``CommandError`` for one that the daemon does not know."""
-    from controller.cli.inspect.daemon_client import known_fleets
-
     known = [_forms(one) for one in fleets]
     for name in request.names:
         if not any(name in names for names in known):
@@ -151,6 +148,4 @@ def _time(text: object) -> datetime:
     try:
         return datetime.fromisoformat(str(text))
     except ValueError:
-        from controller.engine.system.clock import WallClock
-
         return WallClock().now

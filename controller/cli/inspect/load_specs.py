@@ -11,6 +11,7 @@ from controller.cli.output.diagnostics import render_text
 from controller.cli.terminal.exit_codes import CommandError
 from controller.core.desired import labels
 from controller.core.desired.accepted_specs import key_of
+from controller.engine.metrics.spec_check import check_metrics, metric_warnings
 from controller.engine.services.hook_definition import undefined_hooks
 from controller.sources.allowed_groups import restrict
 from controller.sources.files.first_boot_files import read_referenced_file
@@ -52,8 +53,6 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
     sources = read_sources(paths)
     compiled = restrict(compile_specs(sources.files, read_referenced_file), allowed)
     if (metrics := configured_metrics()) is not None:
-        from controller.engine.metrics.spec_check import check_metrics
-
         compiled = check_metrics(compiled, metrics)
     fleets = labels.labelled(compiled.fleets)
     unread = (one.file for one in sources.diagnostics if one.is_error)
@@ -88,8 +87,6 @@ def warn_about_hooks(fleets: Sequence[Fleet], printer: Printer) -> None:
     """Report on stderr the hooks and metrics of specs that do not fit the config file."""
     found = undefined_hooks(fleets, configured_hooks())
     if any(pool.autoscale or one.scale_in.idle_metric for one in fleets for pool in one.pools):
-        from controller.engine.metrics.spec_check import metric_warnings
-
         found += metric_warnings(fleets, configured_metrics())
     for sentence in found:
         printer.message(f"evenkeel: warning: {sentence}")

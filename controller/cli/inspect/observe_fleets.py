@@ -9,7 +9,11 @@ from controller.cli.inspect.load_specs import load_specs, select_fleets
 from controller.cli.inspect.open_provider import open_provider
 from controller.cli.inspect.pass_results import error_lines, exit_code
 from controller.core.report.conditions import PassFacts, StopCause, conditions_after
+from controller.engine.companions.ports import read_ports
+from controller.engine.daemon.pass_facts import facts_of
+from controller.engine.history.reports import with_stored
 from controller.engine.reconcile.reconciler import reconcile_once
+from controller.formats.views.fleet_view import NOT_SEEN, FleetView, UnseenFleet
 from controller.formats.views.observed_fleet import ObservedFleet
 from providers.errors import ProviderError
 
@@ -24,7 +28,6 @@ if TYPE_CHECKING:
     from controller.core.desired.selector import Selector
     from controller.engine.reconcile.pass_report import PassReport
     from controller.engine.setup.compose import Composition
-    from controller.formats.views.fleet_view import FleetView, UnseenFleet
     from controller.spec.compile import BrokenSpec
     from controller.spec.values import Fleet
     from providers.companions.interface import NatPort
@@ -70,8 +73,6 @@ def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
     print_errors(reports, printer)
     if trail is None:
         return result
-    from controller.engine.history.reports import with_stored
-
     found = with_stored(prepared.fleets, reports, trail, simulated=source.provider != "azure")
     return replace(result, fleet_views=tuple(fleet_views_of(prepared.fleets, found)))
 
@@ -127,8 +128,6 @@ async def observe_prepared(
 async def _with_ports(
     result: ObservedFleets, composition: Composition, printer: Printer
 ) -> ObservedFleets:
-    from controller.engine.companions.ports import read_ports
-
     found = {}
     for view in result.fleet_views:
         fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
@@ -143,8 +142,6 @@ async def _with_ports(
 
 def fleet_views_of(fleets: Sequence[Fleet], reports: Sequence[PassReport]) -> Iterator[FleetView]:
     """Return a view of each fleet that was observed."""
-    from controller.formats.views.fleet_view import FleetView
-
     for fleet, report in zip(fleets, reports, strict=True):
         if report.observed and report.plan and report.status:
             observed = ObservedFleet(fleet, report.observed)
@@ -159,8 +156,6 @@ def fleet_views_of(fleets: Sequence[Fleet], reports: Sequence[PassReport]) -> It
 
 def broken_fleets(broken: Sequence[BrokenSpec], now: datetime) -> Iterator[UnseenFleet]:
     """Return the fleets whose specs are invalid, with their conditions."""
-    from controller.formats.views.fleet_view import UnseenFleet
-
     for one in broken:
         location = f"{one.file}:{one.line}"
         stop = StopCause("SpecBroken", f"its spec is invalid ({location})")
@@ -171,9 +166,6 @@ def broken_fleets(broken: Sequence[BrokenSpec], now: datetime) -> Iterator[Unsee
 def _unseen(
     fleets: Sequence[Fleet], reports: Sequence[PassReport], now: datetime
 ) -> Iterator[UnseenFleet]:
-    from controller.engine.daemon.pass_facts import facts_of
-    from controller.formats.views.fleet_view import NOT_SEEN, UnseenFleet
-
     for fleet, report in zip(fleets, reports, strict=True):
         if report.plan is None:
             history = conditions_after(None, facts_of(report, fleet.spec_digest), now)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.cli.options.output_format import COLUMNS, JSONPATH, Form
 from controller.cli.output.get_tables import listing, name_of, table
 from controller.cli.terminal.columns import display_width, print_columns
+from controller.formats.jsonpath import column_text
 from controller.formats.redact import redact
 from controller.formats.text import without_controls
 
@@ -106,8 +107,6 @@ def print_pages(
 def _rows(kind: str, items: Sequence[Item], now: datetime, form: Form) -> list[tuple[str, ...]]:
     if form.word != COLUMNS:
         return table(kind, items, now, wide=form.word == "wide")
-    from controller.formats.jsonpath import column_text
-
     rows = [tuple(column_text(path, item) for _, path in form.columns) for item in items]
     return [tuple(header for header, _ in form.columns), *rows]
 

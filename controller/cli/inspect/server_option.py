@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.inspect.daemon_client import is_simulated
 from controller.cli.options.definitions import is_on_command_line
 from controller.cli.options.suggested_command import PROVIDER_OPTIONS
 from controller.cli.options.web_address import web_address
@@ -47,8 +48,6 @@ def server_option(function: Callable[..., int]) -> Callable[..., int]:
 
 def _name_simulated_region(url: str) -> None:
     """Say if the VMs that the command has shown do not exist."""
-    from controller.cli.inspect.daemon_client import is_simulated
-
     if is_simulated(url):
         click.echo(f"evenkeel: the daemon at {url} uses a simulated region", err=True)
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
-if TYPE_CHECKING:
-    from controller.sources.allowed_groups import AllowedGroup
+from controller.sources.allowed_groups import AllowedGroup
 
 
 def _parsed(
@@ -15,8 +12,6 @@ def _parsed(
 ) -> tuple[AllowedGroup, ...]:
     if not given:
         return ()
-    from controller.sources.allowed_groups import AllowedGroup
-
     rules = tuple(AllowedGroup.parse(text) for text in given)
     for rule, text in zip(rules, given, strict=True):
         if not rule.pattern:

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.formats.jsonpath import parse_path, parse_template
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -73,14 +75,10 @@ class FormType(_FormParameter):
 
 
 def _template(text: str) -> Template:
-    from controller.formats.jsonpath import parse_template
-
     return parse_template(text)
 
 
 def _columns(text: str) -> tuple[tuple[str, Path], ...]:
-    from controller.formats.jsonpath import parse_path
-
     columns = []
     for one in text.split(","):
         header, _, path = one.partition(":")

@@ -10,10 +10,14 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.options.query import parse_query
+from controller.cli.options.wait_conditions import parse_goal
+from controller.core.desired.selector import Selector, parse_selector
+from controller.formats.jsonpath import JsonPathError, parse_path
+
 if TYPE_CHECKING:
     from controller.cli.options.query import Query
     from controller.cli.options.wait_conditions import Goal
-    from controller.core.desired.selector import Selector
     from controller.formats.jsonpath import Path
 
 _FLEET_KINDS = frozenset({"fleet", "fleets"})
@@ -64,8 +68,6 @@ def read_selector(
     _context: click.Context, _parameter: click.Parameter, given: str | None
 ) -> Selector:
     """Parse ``-l``. Raises ``click.BadParameter``."""
-    from controller.core.desired.selector import Selector, parse_selector
-
     try:
         return parse_selector(given) if given else Selector()
     except ValueError as error:
@@ -78,8 +80,6 @@ def read_path(
     """Parse ``--sort-by``, with or without braces, as in kubectl. Raises ``click.BadParameter``."""
     if not given:
         return None
-    from controller.formats.jsonpath import JsonPathError, parse_path
-
     try:
         return parse_path(given.strip().removeprefix("{").removesuffix("}"))
     except JsonPathError as error:
@@ -92,15 +92,11 @@ def read_query(
     """Parse ``--query``. Raises ``click.BadParameter``."""
     if not given:
         return None
-    from controller.cli.options.query import parse_query
-
     return parse_query(given)
 
 
 def read_goal(_context: click.Context, _parameter: click.Parameter, given: str) -> Goal:
     """Parse ``--for``. Raises ``click.BadParameter``."""
-    from controller.cli.options.wait_conditions import parse_goal
-
     try:
         return parse_goal(given)
     except ValueError as error:

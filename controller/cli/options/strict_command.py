@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.options.settings import settings_of
 from controller.cli.terminal.standard_output import HelpAsOutput
 
 if TYPE_CHECKING:
@@ -116,8 +117,6 @@ def _check_variables(ctx: click.Context) -> None:
         meant = _closest(_letters(name), by_letters)
         if not meant:
             continue
-        from controller.cli.options.settings import settings_of
-
         # It may be the setting of another command. All are imported only here, because that takes a moment.
         if isinstance(root, click.Group) and name not in _variables(
             one.option for one in settings_of(root)

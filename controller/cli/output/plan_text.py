@@ -13,6 +13,7 @@ from controller.cli.output.zone_picture import draw, legend, planned_rows
 from controller.cli.terminal.columns import display_width, pad
 from controller.cli.terminal.screen import Paint, shorten
 from controller.core.report.phrases import until_approved
+from controller.formats.cost.views import cost_sentences, total_sentences
 from controller.formats.views import plan_rows
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import Symbol, rows_of, totals_of
@@ -62,8 +63,6 @@ def plan_text(
     if legend := _legend(shown, screen):
         blocks.append(legend)
     if priced := [view.plan.cost for view in views if view.plan.cost]:
-        from controller.formats.cost.views import total_sentences
-
         blocks.append([screen.wrap(one) for one in total_sentences(priced)])
     blocks.append([*summary_lines(views, screen, unplanned=unplanned), ""])
     return "\n\n".join([*texts, *("\n".join(block) for block in blocks if block)])
@@ -209,8 +208,6 @@ def _fleet(
         lines += ["", "  Work on VMs:", *work]
     lines += _notes(view, screen)
     if plan.cost:
-        from controller.formats.cost.views import cost_sentences
-
         lines += ["", *cost_lines(cost_sentences(plan.cost), screen)]
     if plan.approval:
         lines += approval_lines(plan.approval, view, screen, command)

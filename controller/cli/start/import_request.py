@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.core.report.phrases import some
+from controller.engine.importing.arm_template import evaluate_template
 from controller.formats.importing.commented_yaml import quoted
 from controller.formats.importing.file_inventory import inventories_in
 from controller.formats.importing.inventory import CannotImportError, at, mapping, set_ref, text
@@ -153,8 +154,6 @@ def _parameters(path: str | None) -> Resource:
 def _in_template(
     template: Resource, file: str, request: ImportRequest, target: Target
 ) -> list[Inventory]:
-    from controller.engine.importing.arm_template import evaluate_template
-
     if not isinstance(at(template, "resources"), list | dict) or at(template, "terraform_version"):
         raise CannotImportError(f"{file} is not an ARM template", "it must have `resources`")
     if not target.subscription:

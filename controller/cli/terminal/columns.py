@@ -5,6 +5,8 @@ from __future__ import annotations
 import textwrap
 from typing import TYPE_CHECKING
 
+from rich.cells import cell_len
+
 from controller.cli.terminal.screen import legible
 from controller.formats.redact import redact_text
 
@@ -49,8 +51,6 @@ def display_width(text: str) -> int:
     if text.isascii():
         return len(text)
     # Imported on use to keep the start fast: nearly all texts are ASCII.
-    from rich.cells import cell_len
-
     return cell_len(text)
 
 

@@ -7,6 +7,9 @@ from typing import IO, Any
 
 import click
 
+from controller.cli.terminal.screen import Screen, shorten_words
+from controller.formats.redact import redact_text
+
 
 class Exit(IntEnum):
     """The exit codes of the program. 64, 65, 69 and 75 are those of BSD's ``sysexits.h``."""
@@ -52,9 +55,6 @@ class CommandError(click.ClickException):
 
     def show(self, file: IO[Any] | None = None) -> None:
         """Print the message and the hint below it, wrapped at 80 columns. The command stays whole, so that it can be copied."""
-        from controller.cli.terminal.screen import Screen, shorten_words
-        from controller.formats.redact import redact_text
-
         screen = Screen()
         first, *more = redact_text(self.message).splitlines()
         lines = [screen.wrap(f"evenkeel: {first}", "  ", first="")]

@@ -14,6 +14,8 @@ import click
 from controller.cli.terminal.screen import Screen, screen_of
 from controller.cli.terminal.standard_output import write
 from controller.formats.redact import redact, redact_text
+from controller.formats.text import json_text
+from controller.formats.yaml_text import yaml_text
 
 if TYPE_CHECKING:
     from providers.base import Document, Json
@@ -59,12 +61,8 @@ class Printer:
         """Write any JSON value to stdout, as YAML when ``form`` says so and as JSON otherwise."""
         clean = redact(value)
         if form == "yaml":
-            from controller.formats.yaml_text import yaml_text
-
             write(yaml_text(clean).rstrip("\n"))
         else:
-            from controller.formats.text import json_text
-
             write(json_text(clean).rstrip("\n"))
 
     def message(self, text: str) -> None:

@@ -6,6 +6,7 @@ Only this module knows ANSI codes. Colour never carries information that the tex
 from __future__ import annotations
 
 import re
+import shutil
 import textwrap
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -119,8 +120,6 @@ _FORCE = ("FORCE_COLOR", "CLICOLOR_FORCE")
 
 
 def _terminal_columns() -> int:
-    import shutil  # it imports three compression libraries
-
     return shutil.get_terminal_size((PIPE_WIDTH, 24)).columns
 
 

@@ -9,7 +9,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from controller.core.capacity.offerings import offers_all
 from controller.engine.reconcile.pass_report import Verdict
+from controller.engine.services.document_files import DocumentFiles
 from controller.engine.services.interfaces import NO_SERVICES, Services
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
@@ -171,8 +173,6 @@ def _azure(settings: Settings) -> Composition:
 
 def _stored_sizes(settings: Settings, endpoint: Endpoint) -> StoredSizes | None:
     """Keep the VM sizes in the state directory. It is not created for them, and a command that only reads writes nothing."""
-    from controller.core.capacity.offerings import offers_all
-    from controller.engine.services.document_files import DocumentFiles
     from providers.azure.documents.stored_sizes import StoredSizes
 
     directory, cloud = settings.state_directory, endpoint.url

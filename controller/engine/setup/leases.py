@@ -13,10 +13,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from controller.engine.lease.command_lease import CommandShardLease
+from controller.engine.lease.fleet_lease import NoLease
 from controller.engine.lease.held_leases import LEASE_SECONDS, HeldLeases, LeaseTimes
+from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.reconcile.pass_report import Verdict
 from controller.engine.setup.compose import CompositionError
 from controller.engine.system.clock import WallClock
+from controller.engine.system.file_locks import HostLocks
 from controller.formats.text import whole_seconds
 from controller.spec.values import Controller
 from providers.errors import LeaseHeld, Rejected
@@ -25,7 +29,7 @@ from providers.leases import Holder, LeaseAddress, LeaseAddressError
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
-    from controller.engine.lease.fleet_lease import CommandLease, FleetLease, NoLease
+    from controller.engine.lease.fleet_lease import CommandLease, FleetLease
     from providers.azure.leases import AzureLeases, LeaseAccess
     from providers.leases import DocumentStore
 
@@ -62,8 +66,6 @@ class LeaseSettings:
 def command_lease(settings: LeaseSettings) -> CommandLease:
     """Return the lease for a command. Raises ``CompositionError``."""
     if settings.is_leased:
-        from controller.engine.lease.command_lease import CommandShardLease
-
         return CommandShardLease(_held_leases(settings))
     return _without_store(settings)
 
@@ -71,8 +73,6 @@ def command_lease(settings: LeaseSettings) -> CommandLease:
 def daemon_lease(settings: LeaseSettings, on_problem: Callable[[str], None]) -> FleetLease:
     """Return the lease for a daemon. ``on_problem`` gets errors of the lease store. Raises ``CompositionError``."""
     if settings.is_leased:
-        from controller.engine.lease.sharded_lease import DaemonShardLease
-
         return DaemonShardLease(_held_leases(settings), on_problem)
     return _without_store(settings)
 
@@ -173,9 +173,6 @@ def this_controller(settings: LeaseSettings) -> Controller:
 
 
 def _without_store(settings: LeaseSettings) -> NoLease:
-    from controller.engine.lease.fleet_lease import NoLease
-    from controller.engine.system.file_locks import HostLocks
-
     if settings.lease == NONE:
         return NoLease()
 

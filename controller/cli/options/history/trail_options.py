@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.cli.options.recording import STATE_DIRECTORY_OPTION
+from controller.engine.system.state_directory import trail_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,8 +32,6 @@ def trail_options(function: Callable[..., int]) -> Callable[..., int]:
     def collected(**values: object) -> int:
         trail, directory = values.pop("audit"), values.pop("state_dir")
         if trail is None and values.get("server") is None:
-            from controller.engine.system.state_directory import trail_of
-
             trail = trail_of(Path(str(directory)))
         return function(trail=trail, **values)
 
