@@ -57,11 +57,9 @@ LEAVES = (
     "operations",
     "regions",
     "shielding",
-    "validation",
 )
 BELOW: dict[str, set[str]] = {
     "controller.spec": {
-        "providers.validation",
         "providers.companions",
         "providers.base",
         DOCUMENTS,
@@ -123,7 +121,6 @@ BELOW: dict[str, set[str]] = {
     "providers.sizes": {"providers.base"},
     "providers.limits": {"providers.base", "providers.sizes"},
     "providers.simulated": {
-        "providers.validation",
         "providers.documents",
         ENCODINGS,
         PRIVATE,
@@ -174,7 +171,7 @@ OUTSIDE = {
         "controller.web.scaling.gauges",
     ),
     "pydantic": ("controller.spec", "controller.formats", "providers.simulated"),
-    "pydantic_core": ("controller.spec", "controller.formats", "providers.validation"),
+    "pydantic_core": ("controller.spec", "controller.formats", "providers.simulated"),
     "pytest": ("controller.cli.pytest_plugin",),
     "rich": ("controller.cli.output.live_view", "controller.cli.terminal.columns"),
     "structlog": ("controller.engine.daemon.pass_log",),

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, cast
 
 from controller.spec.defaults_file import NOT_SHARED
 from controller.spec.editors.inheritance import with_inheritance
+from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.fleet import API_VERSION, KIND, FleetDocument
-from controller.spec.modeling.pydantic_model import pydantic_model
-from controller.spec.modeling.spec_model import SpecModel
+from controller.spec.model.lookup import models_in
 
 if TYPE_CHECKING:
     from providers.base import Json
@@ -57,9 +57,9 @@ def spec_schema() -> dict[str, Json]:
 
 def complete_schema() -> dict[str, Json]:
     """Build the JSON Schema of a fleet that inherits nothing."""
-    made = cast("dict[str, Json]", pydantic_model(FleetDocument).model_json_schema(by_alias=True))
+    made = cast("dict[str, Json]", FleetDocument.model_json_schema(by_alias=True))
     definitions = cast("dict[str, dict[str, Json]]", made.pop("$defs"))
-    models = _models()
+    models = {model.__name__: model for model in models_in(FleetDocument)}
     described: dict[str, Json] = {
         name: _simplified(
             _with_descriptions(definition, models[name]) if name in models else definition
@@ -77,16 +77,6 @@ def complete_schema() -> dict[str, Json]:
     }
 
 
-def _models() -> dict[str, type[SpecModel]]:
-    found: dict[str, type[SpecModel]] = {}
-    pending: list[type[SpecModel]] = [SpecModel]
-    while pending:
-        model = pending.pop()
-        found[model.__name__] = model
-        pending += model.__subclasses__()
-    return found
-
-
 def field_descriptions(model: type[SpecModel]) -> dict[str, str]:
     """Return the docstring of each field of ``model``, including inherited ones, by alias."""
     descriptions: dict[str, str] = {}
@@ -94,8 +84,8 @@ def field_descriptions(model: type[SpecModel]) -> dict[str, str]:
         if issubclass(above, SpecModel) and above is not SpecModel:
             descriptions |= _own_descriptions(above)
     return {
-        field.alias: descriptions[name]
-        for name, field in model.model_fields.items()
+        alias: descriptions[name]
+        for name, alias in field_aliases(model).items()
         if name in descriptions
     }
 

@@ -9,13 +9,14 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, cast
 
+from pydantic import ValidationError
+
 from controller.spec.autoscale import rules as autoscale_rules
 from controller.spec.companions import rules as companion_rules
 from controller.spec.diagnostics.codes import Code
 from controller.spec.identity import rules as identity_rules
 from controller.spec.migration import rules as migration_rules
 from controller.spec.model.fleet import API_VERSION, DEFAULTS_KIND, KIND, FleetDocument
-from controller.spec.modeling.core_schema import validator_of
 from controller.spec.naming import rules as naming_rules
 from controller.spec.rules import findings
 from controller.spec.sizes import selection
@@ -36,7 +37,6 @@ from controller.spec.yaml.nodes import (
 from controller.spec.yaml.source import Problem
 from controller.spec.yaml.unfinished import template_values
 from controller.spec.zone_loss import rules as zone_loss_rules
-from providers.validation.compiled import ValidationError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -181,7 +181,7 @@ def _validate(
     respelled: set[Path] = set()
     for _round in range(_MAX_ROUNDS):
         try:
-            return cast("FleetDocument", validator_of(FleetDocument).validate_python(remaining))
+            return FleetDocument.model_validate(remaining)
         except ValidationError as error:
             from controller.spec.pydantic_errors import path_of, to_problem
 

@@ -40,9 +40,9 @@ class ChangeLog:
             dropped[name], put[name] = _difference(self._tables[name], table)
         line = {
             "dropped": {**dropped, "instances": list(self._vms.dropped)},
-            "region": saved_converter().to_json(_with_tables(saved, put)),
+            "region": saved_converter().dump_python(_with_tables(saved, put), mode="json"),
             "instances": [
-                instance_converter().to_json(convertible(record))
+                instance_converter().dump_python(convertible(record), mode="json")
                 for key in self._vms.put
                 if (record := vms.get(key)) is not None
             ],
@@ -59,8 +59,8 @@ def replay(
     tables = {**_tables(saved), "instances": _by_key(records)}
     for line in filter(str.strip, lines):
         change = json.loads(line)
-        saved = saved_converter().from_json(change["region"])
-        changed = map(instance_converter().from_json, change["instances"])
+        saved = saved_converter().validate_python(change["region"])
+        changed = map(instance_converter().validate_python, change["instances"])
         put = {**_tables(saved), "instances": _by_key(changed)}
         for name, table in tables.items():
             for key in change["dropped"][name]:

@@ -17,6 +17,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from pydantic_core import from_json
+
 from providers.documents import without_gc
 from providers.encodings import MAX_DOCUMENT_BYTES, read_limited
 from providers.private_files import make_private_directory, open_lock, write_private
@@ -32,7 +34,6 @@ from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.region_changes import ChangeLog, replay
 from providers.simulated.world.world import World
-from providers.validation.compiled import from_json
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -76,7 +77,7 @@ class Encoder:
             "version": VERSION,
             "start": world.clock.start.isoformat(),
             "scenario": _scenario_document(world.scenario),
-            "region": saved_converter().to_json(_saved(world)),
+            "region": saved_converter().dump_python(_saved(world), mode="json"),
         }
         lines = {record.key: (record, self._line(record)) for record in world.vms}
         self._lines = lines if len(lines) < APPEND_FROM_VMS else {}
@@ -87,7 +88,7 @@ class Encoder:
         cached = self._lines.get(record.key)
         if cached is not None and cached[0] is record:
             return cached[1]
-        return json.dumps(instance_converter().to_json(convertible(record)))
+        return json.dumps(instance_converter().dump_python(convertible(record), mode="json"))
 
 
 def encode(region: SimulatedRegion) -> str:
@@ -151,7 +152,7 @@ class _Lines:
 
 
 def _record(line: str) -> InstanceRecord:
-    return instance_converter().from_json(_parse_line(line))
+    return instance_converter().validate_python(_parse_line(line))
 
 
 def _parse_line(line: str) -> object:
@@ -384,7 +385,7 @@ def _records(listed: object) -> Iterator[InstanceRecord]:
         return listed.records()
     if not isinstance(listed, list):
         raise TypeError(_WRONG_SHAPE)
-    return map(instance_converter().from_json, listed)
+    return map(instance_converter().validate_python, listed)
 
 
 def _region(
@@ -393,7 +394,7 @@ def _region(
     scenario_document = document["scenario"]
     if not isinstance(scenario_document, dict):
         raise TypeError(_WRONG_SHAPE)
-    saved, vms = replay(saved_converter().from_json(document["region"]), records, changes)
+    saved, vms = replay(saved_converter().validate_python(document["region"]), records, changes)
     clock = VirtualClock(datetime.fromisoformat(str(document["start"])), saved.elapsed)
     world = World(clock, SeededRng(saved.seed, saved.drawn), _scenario(scenario_document))
     world.restore(saved, vms)

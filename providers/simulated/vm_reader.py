@@ -14,11 +14,11 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, get_type_hints
 
 import msgspec
+from pydantic_core import from_json
 
 from providers.base import ScaleSetRef
 from providers.documents import NAME_MARK, NamedDocument, places_of_name
 from providers.simulated.model.records import InstanceRecord
-from providers.validation.compiled import from_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -14,7 +14,9 @@ import pytest
 
 from controller.sources.files.spec_files import load_specs
 from controller.spec.diagnostics.codes import MEANINGS, Code
-from controller.spec.modeling.spec_model import SpecModel
+from controller.spec.model.base import SpecModel, field_aliases
+from controller.spec.model.fleet import FleetDocument
+from controller.spec.model.lookup import models_in
 from controller.spec.schema import complete_schema, field_descriptions, spec_schema
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
@@ -37,13 +39,7 @@ def values_of(text: str) -> object:
 
 def all_models() -> list[type[SpecModel]]:
     """Return all models of the spec language."""
-    found: list[type[SpecModel]] = []
-    pending: list[type[SpecModel]] = SpecModel.__subclasses__()
-    while pending:
-        model = pending.pop()
-        found.append(model)
-        pending += model.__subclasses__()
-    return sorted(found, key=lambda model: model.__name__)
+    return sorted(set(models_in(FleetDocument)), key=lambda model: model.__name__)
 
 
 def test_schema_file_is_current() -> None:
@@ -105,7 +101,7 @@ def test_schema_rejects_invalid_specs(invalid: InvalidSpec) -> None:
 @pytest.mark.parametrize("model", all_models(), ids=lambda model: model.__name__)
 def test_every_field_described(model: type[SpecModel]) -> None:
     """Each model has a docstring, and each of its fields a description."""
-    aliases = {field.alias for field in model.model_fields.values()}
+    aliases = set(field_aliases(model).values())
     assert model.__doc__
     assert set(field_descriptions(model)) == aliases
     assert all(text.rstrip().endswith(".") for text in field_descriptions(model).values())

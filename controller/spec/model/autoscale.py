@@ -3,8 +3,10 @@
 import re
 from typing import Annotated, Literal
 
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, field_error, pattern_check
+from controller.spec.model.base import ListOf, SpecModel, field_error, pattern_check
 from controller.spec.model.names import Count, Positive
 from controller.spec.model.windows import (
     END_OF_DAY,
@@ -15,8 +17,6 @@ from controller.spec.model.windows import (
     read_date,
     suggest_clock,
 )
-from controller.spec.modeling.markers import AfterValidator, BeforeValidator, Field, WithJsonSchema
-from controller.spec.modeling.spec_model import SpecModel
 
 _METRIC = re.compile(r"[A-Za-z0-9_-]{1,63}")
 

@@ -1,17 +1,26 @@
-"""Types and checks that several models share."""
+"""The base class of all models, and the types and checks that several of them share."""
 
 import re
 import unicodedata
 from collections.abc import Callable
-from functools import cache
 from typing import Annotated, TypeAlias, TypeVar
 
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    ConfigDict,
+    Field,
+    JsonValue,
+    SkipValidation,
+    WithJsonSchema,
+)
+from pydantic.alias_generators import to_camel
+from pydantic_core import PydanticCustomError
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.modeling.markers import AfterValidator, Field, WithJsonSchema
 from controller.spec.yaml.text import character_name
 from providers.companions.interface import RULES, VAULTS, is_id_of
 from providers.limits import RESERVED_USER_NAMES
-from providers.validation.compiled import PydanticCustomError
 
 T = TypeVar("T")
 
@@ -21,23 +30,34 @@ ListOf: TypeAlias = Annotated[tuple[T, ...], Field(strict=False)]
 NonEmptyListOf: TypeAlias = Annotated[tuple[T, ...], Field(strict=False, min_length=1)]
 """A YAML list with at least one entry."""
 
+AnyValue: TypeAlias = SkipValidation[JsonValue]
+"""A value that is passed to Azure. It is not checked, because the YAML of a spec has only JSON values."""
+
+
+class SpecModel(BaseModel):
+    """Part of a spec: immutable, without unknown fields and without type coercion."""
+
+    model_config = ConfigDict(
+        frozen=True, strict=True, extra="forbid", alias_generator=to_camel, defer_build=True
+    )
+
+
+def field_aliases(model: type[BaseModel]) -> dict[str, str]:
+    """Return the name in YAML of each field, by its name in Python."""
+    # pydantic 2.11 generates aliases only when it builds the model.
+    return {name: field.alias or to_camel(name) for name, field in model.model_fields.items()}
+
 
 def field_error(code: Code, message: str, remedy: str = "") -> PydanticCustomError:
     """Return an error for the rule of a single field. ``controller.spec.pydantic_errors`` converts it."""
     return PydanticCustomError(code.value, "{message}", {"message": message, "help": remedy})
 
 
-@cache
-def _compiled(pattern: str) -> re.Pattern[str]:
-    """Compile a pattern when it is first used: a spec has few of the fields."""
-    return re.compile(pattern, re.ASCII)
-
-
 def pattern_check(pattern: str, code: Code, rule: str) -> tuple[AfterValidator, WithJsonSchema]:
     """Build a validator: the whole value must match ``pattern``. ``rule`` describes this in words."""
+    compiled = re.compile(pattern, re.ASCII)
 
     def check(value: str) -> str:
-        compiled = _compiled(pattern)
         if compiled.fullmatch(value) is None:
             raise field_error(code, f"`{value}` is not {rule}", suggest_match(value, compiled))
         return value

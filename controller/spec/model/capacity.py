@@ -3,12 +3,7 @@
 import re
 from typing import Annotated, Literal
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.model.autoscale import Autoscale
-from controller.spec.model.base import NonEmpty, NonEmptyListOf, field_error
-from controller.spec.model.names import Count, Percent, PoolName, Weight
-from controller.spec.model.template import Template
-from controller.spec.modeling.markers import (
+from pydantic import (
     AfterValidator,
     BeforeValidator,
     ConfigDict,
@@ -18,7 +13,12 @@ from controller.spec.modeling.markers import (
     Tag,
     WithJsonSchema,
 )
-from controller.spec.modeling.spec_model import SpecModel
+
+from controller.spec.diagnostics.codes import Code
+from controller.spec.model.autoscale import Autoscale
+from controller.spec.model.base import NonEmpty, NonEmptyListOf, SpecModel, field_error
+from controller.spec.model.names import Count, Percent, PoolName, Weight
+from controller.spec.model.template import Template
 
 
 class Size(SpecModel):

@@ -2,12 +2,12 @@
 
 from typing import Annotated, Literal
 
+from pydantic import BeforeValidator, Discriminator, Field, Tag
+
 from controller.spec.model.autoscale import MetricName
-from controller.spec.model.base import ListOf, NonEmpty, NonEmptyListOf
+from controller.spec.model.base import ListOf, NonEmpty, NonEmptyListOf, SpecModel
 from controller.spec.model.names import Count, HookName, InstanceName, Percent, Positive, Time
 from controller.spec.model.placement import Zone
-from controller.spec.modeling.markers import BeforeValidator, Discriminator, Field, Tag
-from controller.spec.modeling.spec_model import SpecModel
 
 
 class ScaleIn(SpecModel):

@@ -2,12 +2,15 @@
 
 from typing import Annotated, Literal
 
+from pydantic import ConfigDict, Field
+
 from controller.spec.model.autoscale import Autoscale
 from controller.spec.model.base import (
     DataCollectionRuleId,
     ListOf,
     NonEmpty,
     NonEmptyListOf,
+    SpecModel,
     arm_id,
 )
 from controller.spec.model.capacity import ONE_NUMBER, Pool, SizeAllocation, Sizes, Spot
@@ -27,8 +30,6 @@ from controller.spec.model.placement import Placement
 from controller.spec.model.storage import Backup
 from controller.spec.model.template import Template
 from controller.spec.model.update import Update
-from controller.spec.modeling.markers import ConfigDict, Field
-from controller.spec.modeling.spec_model import SpecModel
 
 API_VERSION = "evenkeel/v1alpha1"
 KIND = "Fleet"

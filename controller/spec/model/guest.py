@@ -2,10 +2,10 @@
 
 from typing import Annotated, Literal
 
-from controller.spec.model.base import IdentityId, ListOf, NonEmpty, VaultId
+from pydantic import Field
+
+from controller.spec.model.base import AnyValue, IdentityId, ListOf, NonEmpty, SpecModel, VaultId
 from controller.spec.model.names import ChildName, Port
-from controller.spec.modeling.markers import Field, JsonValue
-from controller.spec.modeling.spec_model import SpecModel
 
 
 class Payload(SpecModel):
@@ -48,7 +48,7 @@ class Extension(SpecModel):
     """Install a newer minor version if there is one."""
     enable_automatic_upgrade: bool | None = None
     """Let Azure upgrade the extension after its installation."""
-    settings: dict[str, JsonValue] = Field(default_factory=dict)
+    settings: dict[str, AnyValue] = Field(default_factory=dict)
     """Public settings, passed to Azure unchanged."""
     protected_settings_from_key_vault: VaultSecret | None = None
     """Protected settings, stored in a key vault."""

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from functools import cache
 from typing import get_args
 
+from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.capacity import SizeRequirements
 from controller.spec.model.fleet import FleetDocument
-from controller.spec.modeling.spec_model import SpecModel
 from controller.spec.yaml.nodes import Path
 
 SYNONYMS = {
@@ -89,19 +89,22 @@ SYNONYMS = {
 """Names in Azure and in other controllers for fields that have a different name in specs."""
 
 
-def _model_in(annotation: object) -> type[SpecModel] | None:
+def models_in(annotation: object) -> Iterator[type[SpecModel]]:
+    """Yield the models in a type, each followed by those in its fields. A model can occur several times."""
     if isinstance(annotation, type) and issubclass(annotation, SpecModel):
-        return annotation
+        yield annotation
+        for field in annotation.model_fields.values():
+            yield from models_in(field.annotation)
     for argument in get_args(annotation):
-        model = _model_in(argument)
-        if model is not None:
-            return model
-    return None
+        yield from models_in(argument)
 
 
 @cache
 def _children(model: type[SpecModel]) -> dict[str, type[SpecModel] | None]:
-    return {field.alias: _model_in(field.annotation) for field in model.model_fields.values()}
+    return {
+        alias: next(models_in(model.model_fields[name].annotation), None)
+        for name, alias in field_aliases(model).items()
+    }
 
 
 def fields_at(path: Path) -> tuple[str, ...]:

@@ -2,11 +2,11 @@
 
 from typing import Annotated, Literal
 
+from pydantic import BeforeValidator, Discriminator, Field, Tag
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import NonEmptyListOf, field_error
+from controller.spec.model.base import NonEmptyListOf, SpecModel, field_error
 from controller.spec.model.names import HookNames, InstanceName, OperationId
-from controller.spec.modeling.markers import BeforeValidator, Discriminator, Field, Tag
-from controller.spec.modeling.spec_model import SpecModel
 
 
 class Drain(SpecModel):

@@ -4,11 +4,11 @@ import re
 from datetime import datetime, timedelta
 from typing import Annotated
 
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, field_error, pattern_check
+from controller.spec.model.base import ListOf, SpecModel, field_error, pattern_check
 from controller.spec.model.ssh_keys import check_ssh_key
-from controller.spec.modeling.markers import AfterValidator, BeforeValidator, Field, WithJsonSchema
-from controller.spec.modeling.spec_model import SpecModel
 
 _FLEET = pattern_check(
     r"[a-z]([a-z0-9-]{0,34}[a-z0-9])?",

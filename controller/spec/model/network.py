@@ -2,6 +2,8 @@
 
 from typing import Annotated, Literal
 
+from pydantic import ConfigDict, Field
+
 from controller.spec.model.base import (
     ApplicationGroupId,
     BackendPoolId,
@@ -11,11 +13,10 @@ from controller.spec.model.base import (
     NonEmptyListOf,
     PrefixId,
     SecurityGroupId,
+    SpecModel,
     SubnetId,
 )
 from controller.spec.model.names import ChildName
-from controller.spec.modeling.markers import ConfigDict, Field
-from controller.spec.modeling.spec_model import SpecModel
 
 
 class PublicIp(SpecModel):

@@ -2,11 +2,11 @@
 
 from typing import Annotated, Literal
 
+from pydantic import BeforeValidator, ConfigDict, Field, WithJsonSchema
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, NonEmptyListOf, field_error
+from controller.spec.model.base import ListOf, NonEmptyListOf, SpecModel, field_error
 from controller.spec.model.names import Positive, SharePercent, Weight
-from controller.spec.modeling.markers import BeforeValidator, ConfigDict, Field, WithJsonSchema
-from controller.spec.modeling.spec_model import SpecModel
 
 Zone = Literal["1", "2", "3"]
 MAX_SPREADING = "max"

@@ -2,6 +2,8 @@
 
 from typing import Annotated, Literal
 
+from pydantic import Field
+
 from controller.spec.model.base import (
     BackupPolicyName,
     BackupVaultId,
@@ -10,9 +12,8 @@ from controller.spec.model.base import (
     GalleryImageId,
     ImageId,
     NonEmpty,
+    SpecModel,
 )
-from controller.spec.modeling.markers import Field
-from controller.spec.modeling.spec_model import SpecModel
 
 StorageType = Literal[
     "Standard_LRS",

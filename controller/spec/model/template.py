@@ -2,12 +2,16 @@
 
 from typing import Literal
 
+from pydantic import Field
+
 from controller.spec.model.base import (
+    AnyValue,
     HostGroupId,
     ListOf,
     NonEmpty,
     ProximityGroupId,
     ReservationGroupId,
+    SpecModel,
 )
 from controller.spec.model.guest import (
     BootDiagnostics,
@@ -22,8 +26,6 @@ from controller.spec.model.guest import (
 from controller.spec.model.names import Naming, SshKey, UserName
 from controller.spec.model.network import Network, Nic
 from controller.spec.model.storage import DataDisk, Image, OsDisk, Plan
-from controller.spec.modeling.markers import Field, JsonValue
-from controller.spec.modeling.spec_model import SpecModel
 
 
 class Template(SpecModel):
@@ -77,5 +79,5 @@ class Template(SpecModel):
     """Azure Hybrid Benefit, such as `Windows_Server`, `RHEL_BYOS` or `SLES_BYOS`."""
     time_zone: NonEmpty | None = None
     """Time zone of the guest (Windows only)."""
-    overlay: dict[str, JsonValue] = Field(default_factory=dict)
+    overlay: dict[str, AnyValue] = Field(default_factory=dict)
     """ARM `properties` to merge into those of the VM. Mappings are merged, other values are replaced."""

@@ -2,12 +2,12 @@
 
 from typing import Annotated, Literal
 
+from pydantic import Discriminator, Field, Tag
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, pattern_check
+from controller.spec.model.base import ListOf, SpecModel, pattern_check
 from controller.spec.model.names import Count, HookName, Positive
 from controller.spec.model.windows import Windows
-from controller.spec.modeling.markers import Discriminator, Field, Tag
-from controller.spec.modeling.spec_model import SpecModel
 
 _PERCENT = pattern_check(
     r"(?:\d|[1-9]\d|100)%",

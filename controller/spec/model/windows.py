@@ -5,10 +5,10 @@ from datetime import UTC, datetime, time, timedelta, tzinfo
 from functools import cache
 from typing import Annotated
 
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
+
 from controller.spec.diagnostics.codes import Code
-from controller.spec.model.base import ListOf, NonEmptyListOf, field_error
-from controller.spec.modeling.markers import AfterValidator, BeforeValidator, Field, WithJsonSchema
-from controller.spec.modeling.spec_model import SpecModel
+from controller.spec.model.base import ListOf, NonEmptyListOf, SpecModel, field_error
 
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 END_OF_DAY = "24:00"

@@ -11,8 +11,9 @@ from controller.spec.rules.view import Finding, templates_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from pydantic import JsonValue
+
     from controller.spec.model.fleet import FleetDocument
-    from controller.spec.modeling.markers import JsonValue
     from controller.spec.yaml.nodes import Path
 
 _SET_BY_CONTROLLER = {

@@ -1,14 +1,16 @@
 """The part of a scenario that describes the services beside a scale set."""
 
-from dataclasses import dataclass
+import dataclasses
 from enum import StrEnum
 from math import inf
 from typing import Annotated
 
-from providers.simulated.fields.rules import STRICT, Limits
+from pydantic import Field, with_config
+from pydantic.dataclasses import dataclass
 
-_Seconds = Annotated[float, Limits(ge=0)]
-_Port = Annotated[int, Limits(ge=1, le=65534)]
+from providers.simulated.model.scenario_fields import SCENARIO_CONFIG, Seconds
+
+_Port = Annotated[int, Field(ge=1, le=65534)]
 
 
 class ServiceProblem(StrEnum):
@@ -21,33 +23,34 @@ class ServiceProblem(StrEnum):
     OPERATION_FAILS = "operationFails"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ServiceFault:
     """A problem of the rule, vault or backend pool with this name or ARM id; None: of all."""
 
-    __pydantic_config__ = STRICT
     problem: ServiceProblem
     resource: str | None = None
-    since: _Seconds = 0.0
-    until: _Seconds = inf
+    since: Seconds = 0.0
+    until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class FailedProbe:
     """Load balancers and gateways cannot reach healthy VMs with this name and image version. None matches all."""
 
-    __pydantic_config__ = STRICT
     instance: str | None = None
     image: str | None = None
-    since: _Seconds = 0.0
-    until: _Seconds = inf
+    since: Seconds = 0.0
+    until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@with_config(SCENARIO_CONFIG)
+@dataclasses.dataclass(frozen=True, slots=True)
 class NatRange:
-    """An inbound NAT rule that gives each VM in the backend pool with the ARM id ``pool`` a port at ``address``."""
+    """An inbound NAT rule that gives each VM in the backend pool with the ARM id ``pool`` a port at ``address``.
 
-    __pydantic_config__ = STRICT
+    It is validated only as part of a scenario file, because rules that are created over ARM can have any ports.
+    """
+
     name: str
     pool: str
     first_port: _Port

@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
 
-from providers.simulated.fields.converter import Converter
+from pydantic import ConfigDict, TypeAdapter, with_config
+
 from providers.simulated.model.records import (
     DeletedInstance,
     InstanceRecord,
@@ -14,12 +15,14 @@ from providers.simulated.model.records import (
 )
 
 
+@with_config(ConfigDict(extra="forbid"))
 @dataclass(frozen=True, slots=True)
 class Saved:
     """The saved state of a region, without its start time, scenario and VMs. Field names are part of the file format.
 
     ``calls``, ``creations``, ``installations`` and ``deletions`` count how often each fault was matched.
     ``pending`` and ``waiting`` are indexes of the scenario's events. See ``World`` for the others.
+    Unknown fields are errors, also in the records that it contains.
     """
 
     elapsed: float
@@ -42,15 +45,15 @@ class Saved:
 
 
 @cache
-def saved_converter() -> Converter[Saved]:
+def saved_converter() -> TypeAdapter[Saved]:
     """Converts ``Saved``. It is built on first use, because many commands read and write no file."""
-    return Converter(Saved, forbid_extra=True)
+    return TypeAdapter(Saved)
 
 
 @cache
-def instance_converter() -> Converter[InstanceRecord]:
-    """Converts the record of a VM."""
-    return Converter(InstanceRecord)
+def instance_converter() -> TypeAdapter[InstanceRecord]:
+    """Converts the record of a VM. Unknown fields are ignored."""
+    return TypeAdapter(InstanceRecord)
 
 
 def convertible(record: InstanceRecord) -> InstanceRecord:

@@ -2,20 +2,22 @@
 
 These classes define the fields of scenario files (in camelCase there). All fields have defaults; without a scenario
 nothing fails. Times and durations are in seconds.
+
+They are pydantic's dataclasses, because programs that build a scenario may pass fields by position.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from enum import StrEnum
 from math import inf
 from typing import Annotated, Any, TypeAlias
 
-from providers.base import Health, LockLevel, PowerOperation, Priority
-from providers.simulated.fields.rules import STRICT, Limits
-from providers.simulated.model.companions import FailedProbe, NatRange, ServiceFault
+from pydantic import Field
+from pydantic.dataclasses import dataclass
 
-Seconds = Annotated[float, Limits(ge=0)]
-Count = Annotated[int, Limits(ge=0)]
+from providers.base import Health, LockLevel, PowerOperation, Priority
+from providers.simulated.model.companions import FailedProbe, NatRange, ServiceFault
+from providers.simulated.model.scenario_fields import SCENARIO_CONFIG, Count, Seconds
 
 
 class DeleteUnderLock(StrEnum):
@@ -105,14 +107,13 @@ class InPlace(StrEnum):
     EXTENSIONS = "extensions"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class CapacityLimit:
     """Capacity for at most ``instances`` VMs of this zone, size and priority. Fields that are not set match all.
 
     ``failure`` None: the error code depends on zone and priority, as in Azure.
     """
 
-    __pydantic_config__ = STRICT
     instances: Count
     zone: str | None = None
     size: str | None = None
@@ -122,39 +123,35 @@ class CapacityLimit:
     failure: Allocation | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class NotOffered:
     """A size that the subscription cannot use in these zones, or in the whole region if there are none."""
 
-    __pydantic_config__ = STRICT
     size: str
     zones: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ZoneOutage:
     """A zone outage: no VM can be created in the zone, and existing ones show no power state."""
 
-    __pydantic_config__ = STRICT
     zone: str
     since: Seconds = 0.0
     until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class Window:
     """A period of time."""
 
-    __pydantic_config__ = STRICT
     since: Seconds = 0.0
     until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class Eviction:
     """The eviction of Spot VMs: all that match, or the oldest ``count`` of them."""
 
-    __pydantic_config__ = STRICT
     at: Seconds
     zone: str | None = None
     size: str | None = None
@@ -162,14 +159,13 @@ class Eviction:
     count: Count | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class CallFault:
     """A call that fails ``times`` times, after ``skip`` successful ones and not before ``at``.
 
     ``applied``: whether a call with an unknown outcome was carried out.
     """
 
-    __pydantic_config__ = STRICT
     call: Call
     error: CallFailure
     times: Count = 1
@@ -180,11 +176,10 @@ class CallFault:
     applied: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class CreationFault:
     """Creations that fail after they were accepted: ``times`` of those that match, after ``skip`` successful ones."""
 
-    __pydantic_config__ = STRICT
     outcome: CreationOutcome
     times: Count = 1
     skip: Count = 0
@@ -194,11 +189,10 @@ class CreationFault:
     size: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ExtensionFault:
     """Installations of extensions that fail: ``times`` of those that match, after ``skip``. The VM keeps running."""
 
-    __pydantic_config__ = STRICT
     extension: str | None = None
     instance: str | None = None
     times: Count = 1
@@ -206,28 +200,26 @@ class ExtensionFault:
     at: Seconds = 0.0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class DeletionFault:
     """Deletions that leave NICs, disks and addresses behind, whatever their delete options.
 
     This affects ``times`` of those that match, after ``skip``.
     """
 
-    __pydantic_config__ = STRICT
     times: Count = 1
     skip: Count = 0
     at: Seconds = 0.0
     instance: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class LockFault:
     """An Azure lock on an ARM id or on the instance of that name, from ``at`` until ``until``.
 
     Exactly one of ``scope`` and ``instance`` is set.
     """
 
-    __pydantic_config__ = STRICT
     level: LockLevel
     scope: str | None = None
     instance: str | None = None
@@ -239,11 +231,10 @@ class LockFault:
             raise ValueError("a lock needs either scope or instance")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ForeignInstance:
     """A VM that is created outside Evenkeel in a scale set: in the named one, or in each that exists."""
 
-    __pydantic_config__ = STRICT
     at: Seconds
     name: str
     size: str = "Standard_D2s_v5"
@@ -252,11 +243,10 @@ class ForeignInstance:
     tags: Mapping[str, str] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ForeignEdit:
     """A change of an instance from outside Evenkeel. It waits until an instance of that name exists."""
 
-    __pydantic_config__ = STRICT
     at: Seconds
     instance: str
     tags: Mapping[str, str | None] = field(default_factory=dict)
@@ -267,16 +257,15 @@ class ForeignEdit:
     protected: bool | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class KnownSubnet:
     """A subnet of a strict region, with or without outbound connectivity."""
 
-    __pydantic_config__ = STRICT
     id: str
     nat_gateway: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class BadTemplate:
     """VMs that do not work because of their image, or because their template contains a text.
 
@@ -284,7 +273,6 @@ class BadTemplate:
     creation or the last change in place until ``BECOMES_UNHEALTHY`` applies.
     """
 
-    __pydantic_config__ = STRICT
     image: str | None = None
     contains: str | None = None
     outcome: TemplateOutcome = TemplateOutcome.NEVER_HEALTHY
@@ -297,14 +285,13 @@ class BadTemplate:
             raise ValueError("a bad template needs image or contains")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class HealthFault:
     """VMs that are unhealthy for a time: one, those of a zone, or all.
 
     ``after_restart``: only after the VM's first power operation or patch in that time.
     """
 
-    __pydantic_config__ = STRICT
     instance: str | None = None
     zone: str | None = None
     since: Seconds = 0.0
@@ -313,25 +300,23 @@ class HealthFault:
     after_restart: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class Maintenance:
     """Planned maintenance that is offered from ``at``: for one VM, or for those that exist at that time."""
 
-    __pydantic_config__ = STRICT
     at: Seconds = 0.0
     instance: str | None = None
     zone: str | None = None
-    duration: Annotated[float, Limits(gt=0, le=365 * 86400)] = 7 * 86400.0
+    duration: Annotated[float, Field(gt=0, le=365 * 86400)] = 7 * 86400.0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class ImageChange:
     """A version of an image is published or deleted. Without ``version``, the whole image is deleted.
 
     ``image`` is ``publisher:offer:sku`` or an id without a version; None matches every image.
     """
 
-    __pydantic_config__ = STRICT
     at: Seconds = 0.0
     image: str | None = None
     version: str | None = None
@@ -342,29 +327,27 @@ class ImageChange:
             raise ValueError("a change of an image needs version or delete")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class PoolFault:
     """A backend pool whose admin states cannot be used. ``pool`` is its ARM id or name; None matches every pool."""
 
-    __pydantic_config__ = STRICT
     problem: PoolProblem
     pool: str | None = None
     since: Seconds = 0.0
     until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class RefusedChange:
     """Changes in place that fail with ``PropertyChangeNotAllowed``. New extensions can still be installed."""
 
-    __pydantic_config__ = STRICT
     change: InPlace | None = None
     instance: str | None = None
     since: Seconds = 0.0
     until: Seconds = inf
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class MetricValue:
     """The value of a metric in Azure Monitor for a time, in every aggregation. Of several that match, the last counts.
 
@@ -373,9 +356,8 @@ class MetricValue:
     ``zero_until_published``.
     """
 
-    __pydantic_config__ = STRICT
     metric: str
-    value: Annotated[float, Limits(allow_inf_nan=False)]
+    value: Annotated[float, Field(allow_inf_nan=False)]
     resource: str | None = None
     instance: str | None = None
     since: float = 0.0
@@ -384,11 +366,10 @@ class MetricValue:
     zero_until_published: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class CommandOutput:
     """What a run command prints in the emulator, if its script contains a text. Of several that match, the first counts."""
 
-    __pydantic_config__ = STRICT
     contains: str = ""
     instance: str | None = None
     stdout: str = ""
@@ -396,7 +377,7 @@ class CommandOutput:
     exit_code: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class Scenario:
     """The scenario of a region.
 
@@ -409,7 +390,6 @@ class Scenario:
             refers to.
     """
 
-    __pydantic_config__ = STRICT
     list_lag: Seconds = 0.0
     page_size: Count = 0
     empty_pages: Count = 0

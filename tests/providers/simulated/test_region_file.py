@@ -203,9 +203,24 @@ DAMAGED_FILES = [
         "the file was written by a newer version of Evenkeel, in format 2",
     ),
     (VALID_FILE.replace('"elapsed"', '"elapsd"'), "the file is damaged ("),
+    (
+        VALID_FILE.replace('"elapsed"', '"unknown": 1, "elapsed"'),
+        "the file is damaged (1 validation error for Saved)",
+    ),
+    (
+        VALID_FILE.replace('"is_uniform"', '"unknown": 1, "is_uniform"'),
+        "the file is damaged (1 validation error for Saved)",
+    ),
     (VALID_FILE.replace('"phase": "running"', '"phase": "walking"'), "the file is damaged ("),
     (VALID_FILE.replace("2026-11-21T12:00:00+00:00", "noon"), "the file is damaged ("),
 ]
+
+
+def test_unknown_field_of_vm_is_ignored() -> None:
+    """A field that the record of a VM does not have is dropped when the region is read."""
+    extended = VALID_FILE.replace('"listed_from"', '"unknown": 1, "listed_from"')
+    assert extended != VALID_FILE
+    assert encode(decode(extended)) == VALID_FILE
 
 
 @pytest.mark.parametrize(("text", "problem"), DAMAGED_FILES)

@@ -1,1 +1,0 @@
-"""How the fields of scenario files and region files are checked."""

@@ -1,1 +1,0 @@
-"""What specs and region files share to be validated without importing pydantic."""
