@@ -16,6 +16,8 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from controller.formats.escapes import decoded
+from controller.formats.secret_patterns import find_secrets
 from controller.spec.yaml.secrets import MASK, is_secret_key
 
 if TYPE_CHECKING:
@@ -82,10 +84,6 @@ _redact_short = lru_cache(maxsize=1024)(_redact_suspect)
 
 
 def _secrets(text: str, levels: int) -> Iterator[tuple[int, int]]:
-    # Compiling the patterns takes a tenth of the time of `--help`, which redacts nothing.
-    from controller.formats.escapes import decoded
-    from controller.formats.secret_patterns import find_secrets
-
     yield from find_secrets(text)
     plain = decoded(text) if levels else None
     if plain is not None:

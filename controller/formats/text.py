@@ -1,7 +1,4 @@
-"""Documents as JSON text, texts without control characters, and times.
-
-Commands with ``--server`` import this module, so it must not import the YAML library.
-"""
+"""Documents as JSON text, texts without control characters, and times."""
 
 from __future__ import annotations
 
@@ -9,6 +6,8 @@ import json
 import re
 from datetime import UTC
 from typing import TYPE_CHECKING
+
+import msgspec.json
 
 from providers.moved import forward
 
@@ -24,11 +23,10 @@ __getattr__ = forward(__name__)
 
 def json_text(document: Json) -> str:
     """Return JSON with an indentation of two spaces. Raises ValueError for NaN and infinity."""
-    from msgspec.json import format as indented
-
     # Before Python 3.14, ``json`` indents without its C encoder, which takes five times as long.
     compact = json.dumps(document, ensure_ascii=False, allow_nan=False)
-    text = indented(compact.encode(errors="surrogatepass")).decode(errors="surrogatepass")
+    indented = msgspec.json.format(compact.encode(errors="surrogatepass"))
+    text = indented.decode(errors="surrogatepass")
     # JSON permits these control characters in strings, but terminals obey some of them.
     return re.sub("[\x7f-\x9f]", lambda found: f"\\u{ord(found[0]):04x}", text) + "\n"
 

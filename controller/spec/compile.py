@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from posixpath import normpath
 from typing import TYPE_CHECKING, cast
 
+from controller.spec.defaults_merge import inherited_fields
 from controller.spec.diagnostics.diagnostic import sort_diagnostics
 from controller.spec.drafts import validate_file, validate_files
 from controller.spec.duplicates import check_duplicates
@@ -222,6 +223,4 @@ def _fleet(draft: Draft) -> Fleet:
     fleet = resolve(cast("FleetDocument", draft.model), origin, draft.payloads)
     if draft.merged is None:
         return fleet
-    from controller.spec.defaults_merge import inherited_fields
-
     return replace(fleet, inherited=tuple(inherited_fields(draft.merged)))

@@ -6,6 +6,7 @@ import posixpath
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeAlias
 
+from controller.spec.defaults_merge import with_defaults
 from controller.spec.diagnostics.codes import Code
 from controller.spec.diagnostics.diagnostic import Severity
 from controller.spec.model.fleet import KIND
@@ -20,6 +21,7 @@ from controller.spec.validate import locate_finding, validate_document
 from controller.spec.yaml.nodes import find, text_at
 from controller.spec.yaml.secrets import SpecLines
 from controller.spec.yaml.source import Problem, to_diagnostic
+from controller.spec.yaml.spelling import NUMBER_PROBLEMS, numbers_read_as_text
 from controller.spec.yaml.stand_ins import stand_in
 from controller.spec.yaml.syntax import compose
 from controller.spec.yaml.text import decode, forbidden_characters, split_lines
@@ -166,8 +168,6 @@ def _unreadable(source: SourceFile, problems: list[Problem], lines: SpecLines) -
 
 def _without_texts(problems: list[Problem], drafts: list[Draft]) -> list[Problem]:
     """Remove the problems of numbers that the spec reads as text."""
-    from controller.spec.yaml.spelling import NUMBER_PROBLEMS, numbers_read_as_text
-
     if not any(problem.code in NUMBER_PROBLEMS for problem in problems):
         return problems
 
@@ -208,8 +208,6 @@ def _draft(
 def _validate_with_defaults(
     draft: Draft, root: Node, source: SourceFile, read: ReadFile | None, *, is_complete: bool
 ) -> None:
-    from controller.spec.defaults_merge import with_defaults
-
     merged = with_defaults(root, source, read)
     draft.merged, draft.referenced_files = merged.root, _beside(source, merged.places)
     draft.scale_set_id = _read_scale_set_id(merged.root) or draft.scale_set_id

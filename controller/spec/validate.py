@@ -17,9 +17,12 @@ from controller.spec.diagnostics.codes import Code
 from controller.spec.identity import rules as identity_rules
 from controller.spec.migration import rules as migration_rules
 from controller.spec.model.fleet import API_VERSION, DEFAULTS_KIND, KIND, FleetDocument
+from controller.spec.model.lookup import fields_at
 from controller.spec.naming import rules as naming_rules
+from controller.spec.pydantic_errors import path_of, to_problem
 from controller.spec.rules import findings
 from controller.spec.sizes import selection
+from controller.spec.suggest import closest_field, describe_value
 from controller.spec.workers import rules as worker_rules
 from controller.spec.yaml.nodes import (
     MappingNode,
@@ -35,6 +38,7 @@ from controller.spec.yaml.nodes import (
     walk,
 )
 from controller.spec.yaml.source import Problem
+from controller.spec.yaml.spelling import respell
 from controller.spec.yaml.unfinished import template_values
 from controller.spec.zone_loss import rules as zone_loss_rules
 
@@ -107,8 +111,6 @@ def validate_document(
     Empty values and template expressions are only searched if there may be some.
     """
     if not isinstance(root, MappingNode):
-        from controller.spec.suggest import describe_value
-
         message = f"a fleet must be a mapping, found {describe_value(root)}"
         remedy = f"start with `apiVersion: {API_VERSION}` and `kind: {KIND}`"
         return ValidationResult(
@@ -183,8 +185,6 @@ def _validate(
         try:
             return FleetDocument.model_validate(remaining)
         except ValidationError as error:
-            from controller.spec.pydantic_errors import path_of, to_problem
-
             details = error.errors(include_url=False, include_input=False)
             if _respell(root, remaining, details, respelled):
                 continue
@@ -204,9 +204,6 @@ def _respell(
     root: Node, remaining: dict[str, Json], details: Iterable[ErrorDetails], done: set[Path]
 ) -> bool:
     """Replace rejected values whose meaning is clear. Return whether there are any."""
-    from controller.spec.pydantic_errors import path_of
-    from controller.spec.yaml.spelling import respell
-
     changed = False
     for detail in details:
         path = path_of(detail)
@@ -247,10 +244,6 @@ def _affected_paths(detail: ErrorDetails, root: MappingNode, code: Code) -> list
     These are the correct name of a misspelled field, and the other entries of a list with a wrong
     type.
     """
-    from controller.spec.model.lookup import fields_at
-    from controller.spec.pydantic_errors import path_of
-    from controller.spec.suggest import closest_field
-
     path = path_of(detail)
     if detail["type"] == "extra_forbidden":
         intended = closest_field(str(path[-1]), fields_at(path[:-1]))

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, TypeVar
 from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
 from providers.images import ImageKind, parse_image
+from providers.simulated.actions import old_sets, slot_resources, summaries
 from providers.simulated.companions.provider import SimulatedCompanions
 from providers.simulated.model.scenario import Call
-from providers.simulated.world import images
+from providers.simulated.world import images, metrics
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -74,8 +75,6 @@ class SimulatedProvider(SimulatedCompanions):
 
     async def summarize(self, subscriptions: Sequence[str]) -> Mapping[str, VmSummary]:
         """Count the VMs of all scale sets."""
-        from providers.simulated.actions import summaries
-
         return summaries.summarize(self.region.world, subscriptions)
 
     async def catalog(
@@ -156,8 +155,6 @@ class SimulatedProvider(SimulatedCompanions):
 
     async def metric(self, location: str, question: MetricQuestion) -> tuple[MetricSeries, ...]:
         """Read a metric that the scenario defines."""
-        from providers.simulated.world import metrics
-
         del location
         return metrics.read(self.region.world, question)
 
@@ -165,8 +162,6 @@ class SimulatedProvider(SimulatedCompanions):
         self, ref: ScaleSetRef, ids: Sequence[str], prefixes: Sequence[str] = ()
     ) -> tuple[SlotResource, ...]:
         """Read disks, snapshots and NICs by id, and the listed disks with these prefixes."""
-        from providers.simulated.actions import slot_resources
-
         names, world = [one.rpartition("/")[2] for one in ids], self.region.world
         return self._call(
             Call.OBSERVE, names, lambda: slot_resources.read(world, ref, ids, prefixes)
@@ -176,8 +171,6 @@ class SimulatedProvider(SimulatedCompanions):
         self, ref: ScaleSetRef, request: ResourceRequest | DiskGrowth
     ) -> None:
         """Start to create a disk, snapshot or NIC, to change a NIC, or to enlarge a disk."""
-        from providers.simulated.actions import slot_resources
-
         names, world = (request.id.rpartition("/")[2],), self.region.world
         self._call(Call.OPERATE, names, lambda: slot_resources.put(world, ref, request))
 
@@ -194,8 +187,6 @@ class SimulatedProvider(SimulatedCompanions):
 
     async def old_set(self, ref: ScaleSetRef, set_id: str, *, traffic: bool) -> OldSet | None:
         """Read a Uniform scale set or an availability set; None if it does not exist."""
-        from providers.simulated.actions import old_sets
-
         del ref
         names = (set_id.rpartition("/")[2],)
         return self._call(
@@ -204,8 +195,6 @@ class SimulatedProvider(SimulatedCompanions):
 
     async def change_old_vm(self, ref: ScaleSetRef, change: OldVmChange) -> None:
         """Start, deallocate or drain one of its VMs."""
-        from providers.simulated.actions import old_sets
-
         del ref
         call = Call.TRAFFIC if change.pools else Call.OPERATE
         self._call(call, (change.vm.name,), lambda: old_sets.change(self.region.world, change))

@@ -30,9 +30,10 @@ from providers.simulated.model.saved_state import (
     instance_converter,
     saved_converter,
 )
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.region_changes import ChangeLog, replay
+from providers.simulated.scenario_file import from_document, to_document
+from providers.simulated.vm_reader import VmReader
 from providers.simulated.world.world import World
 
 if TYPE_CHECKING:
@@ -76,7 +77,7 @@ class Encoder:
             "format": FORMAT,
             "version": VERSION,
             "start": world.clock.start.isoformat(),
-            "scenario": _scenario_document(world.scenario),
+            "scenario": to_document(world.scenario),
             "region": saved_converter().dump_python(_saved(world), mode="json"),
         }
         lines = {record.key: (record, self._line(record)) for record in world.vms}
@@ -183,8 +184,6 @@ class _Stream:
         return _region(document, self._records(), self._changes())
 
     def _records(self) -> Iterator[InstanceRecord]:
-        from providers.simulated.vm_reader import VmReader
-
         read, last = VmReader(_record).read, _END[1:].encode()
         for line in self._file:
             if line == last:
@@ -339,23 +338,6 @@ class RegionFile:
             return sys.maxsize if file.read(len(_START)) == _START else MAX_DOCUMENT_BYTES
 
 
-def _scenario_document(scenario: Scenario) -> dict[str, object]:
-    """Most regions have no scenario. Only the others need pydantic, which is slow to import."""
-    if scenario == Scenario():
-        return {}
-    from providers.simulated.scenario_file import to_document
-
-    return to_document(scenario)
-
-
-def _scenario(document: dict[str, object]) -> Scenario:
-    if not document:
-        return Scenario()
-    from providers.simulated.scenario_file import from_document
-
-    return from_document(document)
-
-
 def _saved(world: World) -> Saved:
     return Saved(
         elapsed=world.clock.elapsed,
@@ -396,6 +378,6 @@ def _region(
         raise TypeError(_WRONG_SHAPE)
     saved, vms = replay(saved_converter().validate_python(document["region"]), records, changes)
     clock = VirtualClock(datetime.fromisoformat(str(document["start"])), saved.elapsed)
-    world = World(clock, SeededRng(saved.seed, saved.drawn), _scenario(scenario_document))
+    world = World(clock, SeededRng(saved.seed, saved.drawn), from_document(scenario_document))
     world.restore(saved, vms)
     return SimulatedRegion(world)

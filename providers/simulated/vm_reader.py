@@ -1,7 +1,6 @@
 """Reads the VMs of a large region file, with far less time and memory than the converter needs.
 
-The VMs of a fleet differ in little but their names, so they share their scale set's address, their document and equal
-values. Small files are read without this module, because importing msgspec would take longer than it saves.
+The VMs of a fleet differ in little but their names, so they share their scale set's address, their document and equal values.
 """
 
 from __future__ import annotations

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.schedules import in_force, occurrences
+from controller.core.count.forecast import HORIZON
 from controller.core.records.counts import as_written, read_counts
 from controller.formats.text import time_text
 from controller.spec.values import Autoscale
@@ -53,9 +54,6 @@ class PoolScaling:
         following, forecast = self.next_schedule, self.forecast
         if following is None or forecast is None:
             return None
-        # Loaded only here, because it includes the planner.
-        from controller.core.count.forecast import HORIZON
-
         if following.starts_at > forecast.checked_at + HORIZON:
             return None
         # A new start-up time moves the start of a schedule, so its shortage is not found by the exact time.

@@ -2,8 +2,10 @@
 
 import re
 from datetime import UTC, datetime, time, timedelta, tzinfo
+from difflib import get_close_matches
 from functools import cache
 from typing import Annotated
+from zoneinfo import ZoneInfo, available_timezones
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
@@ -59,8 +61,6 @@ def _listed_days(text: str) -> list[str]:
 def _day_hint(text: str) -> str:
     if days := _listed_days(text):
         return f"write `days: [{', '.join(days)}]`"
-    from difflib import get_close_matches
-
     close = get_close_matches(text.lower(), _DAY_NAMES, n=1, cutoff=0.75)
     if close:
         return f"did you mean `{_find_day(close[0])}`?"
@@ -152,16 +152,12 @@ def time_zone(name: str) -> tzinfo:
     """Return the time zone of a valid ``timeZone``."""
     if name == "UTC":
         return UTC
-    from zoneinfo import ZoneInfo
-
     return ZoneInfo(name)
 
 
 @cache
 def _zones() -> dict[str, str]:
     """Return the names of all time zones by their lower case. This reads hundreds of files."""
-    from zoneinfo import available_timezones
-
     names = (name for name in sorted(available_timezones()) if _ZONE.fullmatch(name))
     return {name.lower(): name for name in names if name.lower() not in _MISLEADING_ZONES}
 
@@ -179,8 +175,6 @@ def _is_zone(name: str) -> bool:
 def _zone_hint(folded: str) -> str:
     if folded in _ABBREVIATIONS:
         return f"did you mean `{_ABBREVIATIONS[folded]}`?"
-    from difflib import get_close_matches
-
     zones = _zones()
     places = {key.rpartition("/")[2]: name for key, name in zones.items() if "/" in key}
     close = get_close_matches(folded.rpartition("/")[2], places, n=1, cutoff=0.8)

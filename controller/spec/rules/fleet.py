@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
 from controller.spec.diagnostics.codes import Code
@@ -115,8 +116,6 @@ def _annotations(document: FleetDocument) -> Iterator[Finding]:
                 "copy the token from the plan, or remove the annotation",
             )
         elif name.startswith("evenkeel/") and name != APPROVE:
-            from difflib import get_close_matches
-
             similar = get_close_matches(name, [APPROVE], n=1)
             yield Finding(
                 Code.ANNOTATION,

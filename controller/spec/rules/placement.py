@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
 from controller.spec.diagnostics.codes import Code
@@ -63,8 +64,6 @@ def _zones_and_fault_domains() -> Finding:
 def _region(placement: Placement, location: str) -> Iterator[Finding]:
     known = region(location)
     if known is None:
-        from difflib import get_close_matches
-
         similar = get_close_matches(location, known_locations(), n=1)
         yield Finding(
             Code.LOCATION_UNKNOWN,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from difflib import get_close_matches
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
@@ -112,8 +113,6 @@ def _nearest(name: str) -> str:
     ``Standard_`` is ignored. That gives more weight to the differences and reduces the time to a
     third.
     """
-    from difflib import get_close_matches
-
     known = {_without_prefix(one): one for one in bundled_sizes()}
     similar = get_close_matches(_without_prefix(name), known, n=1, cutoff=0.7)
     facts = size_facts(known[similar[0]]) if similar else None

@@ -14,6 +14,7 @@ import yaml
 
 from controller.spec.diagnostics.codes import Code
 from controller.spec.diagnostics.diagnostic import Span
+from controller.spec.yaml.errors import explain
 from controller.spec.yaml.look_alikes import quotes_in_value
 from controller.spec.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 from controller.spec.yaml.scalars import resolve
@@ -83,8 +84,6 @@ def compose(text: str, *, loader: type | None = None, max_events: int = MAX_EVEN
         joined = join_surrogates(text)
         if joined != text:
             return compose(joined, loader=loader, max_events=max_events)
-        from controller.spec.yaml.errors import explain
-
         composer.syntax_error(explain(error, text))
     return composer.composed
 
