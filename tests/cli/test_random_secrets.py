@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 import yaml
 
-from controller.spec.reference import field_paths
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
 from providers.simulated.model.scenario import CapacityLimit, ExtensionFault
+from tests.docs.spec_reference import field_paths
 from tests.harness.canaries import ENVIRONMENT, in_files, leaks, write_spec_with_secrets
 from tests.harness.fakes.arm_relay import serve_arm
 from tests.harness.fakes.daemon_process import daemon

@@ -14,9 +14,9 @@ import pytest
 
 from controller.cli.main import cli
 from controller.spec.diagnostics.codes import Code
-from controller.spec.reference import WITHOUT_EFFECT, field_paths
 from tests.docs.pages import DOCS, ROOT, rows
 from tests.docs.proofs import names_in, proofs
+from tests.docs.spec_reference import WITHOUT_EFFECT, field_paths
 
 LETTERS = {"A": 11, "B": 18, "C": 14, "D": 6, "E": 7, "F": 5, "G": 13, "H": 5, "I": 36}
 """How many rows each section has."""

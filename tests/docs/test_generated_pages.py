@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.reference import commands_reference
 from controller.cli.terminal.exit_codes import Exit
 from controller.spec import values
-from controller.spec.reference import AT_VALIDATION, WITHOUT_EFFECT, field_paths, spec_reference
+from tests.docs.commands_reference import commands_reference
 from tests.docs.pages import DOCS, ROOT, rows
+from tests.docs.spec_reference import AT_VALIDATION, WITHOUT_EFFECT, field_paths, spec_reference
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from controller.cli.commands.run import DEFAULT_LISTEN
-from controller.spec.reference import field_paths
 from tests.docs.pages import DOCS
 from tests.docs.proofs import missing_tests, proofs
+from tests.docs.spec_reference import field_paths
 
 PROOFS = proofs("threat_model_proofs.tsv")
 
