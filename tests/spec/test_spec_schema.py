@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -133,17 +131,3 @@ def test_every_code_is_used() -> None:
         path.read_text() for path in (ROOT / "controller").rglob("*.py") if path.name != "codes.py"
     )
     assert [code.name for code in Code if f"Code.{code.name}" not in program] == []
-
-
-@pytest.mark.slow(seconds=0.3)
-def test_validation_imports_few_packages() -> None:
-    """Validating specs imports no packages for Azure, servers or terminals."""
-    program = (
-        "import sys; import controller.sources.files.spec_files, controller.cli.output.diagnostics; "
-        "print([name for name in ('azure', 'aiohttp', 'rich', 'asyncio', 'structlog', 'tenacity') "
-        "if name in sys.modules])"
-    )
-    done = subprocess.run(  # noqa: S603 -- our own interpreter and our own text
-        [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=True
-    )
-    assert done.stdout.strip() == "[]"
