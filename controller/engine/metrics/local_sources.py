@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import os
 import stat
-import subprocess
 import threading
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
-from typing import IO, TYPE_CHECKING
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from controller.core.model.hooks import HookResult
 from controller.engine.metrics.definition import fill
 from controller.engine.metrics.reading import MAX_BYTES, MetricError, parse_document
-from controller.engine.services.hook_command import INHERITED, end_process
 from controller.engine.services.hook_reply import MAX_OUTPUT_BYTES, Reply
-from controller.engine.system.clock import LoopTimer
+from controller.engine.system.programs import Capture, run_program
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,8 +25,8 @@ if TYPE_CHECKING:
     from controller.engine.metrics.reading import Reading
     from controller.sources.threads import ThreadRunner
 
-_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.002, 0.1
-_PIPE_BYTES = 65536
+_CAPTURE = Capture(MAX_BYTES + 1, error_bytes=MAX_OUTPUT_BYTES, needs_whole_output=True)
+"""One byte more than the limit shows that the output is too long."""
 
 
 @dataclass(slots=True)
@@ -77,55 +75,22 @@ class ExecSource:
     async def read(self, now: datetime) -> Reading:
         """Run the program. If this is cancelled, its process group is killed."""
         access = self.definition.access
-        process = self._start()
         try:
-            output, errors = await _communicate(process)
-        finally:
-            await end_process(process)
-        if len(output) <= MAX_BYTES and (code := process.returncode):
-            how = f"was ended by signal {-code}" if code < 0 else f"ended with exit code {code}"
-            passed = (self.environment.get(name, "") for name in access.pass_env)
-            secrets = (*(line for one in passed for line in one.splitlines()), *access.command[1:])
-            reply = Reply(HookResult.FAILED, f"{access.target} {how}", errors, secrets)
-            raise MetricError(reply.message)
-        origin = f"the output of {access.target}"
-        return parse_document(output, now, origin, per_member=bool(self.definition.per_member))
-
-    def _start(self) -> subprocess.Popen[bytes]:
-        access = self.definition.access
-        names = {*INHERITED, *access.pass_env} & self.environment.keys()
-        try:
-            return subprocess.Popen(  # noqa: S603 -- the operator's command, without a shell
+            finished = await run_program(
                 [fill(word, self.values) for word in access.command],
-                bufsize=0,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE,
-                cwd=access.directory,
-                env={name: self.environment[name] for name in names},
-                start_new_session=True,
+                directory=access.directory,
+                environment=self.environment,
+                pass_env=access.pass_env,
+                capture=_CAPTURE,
             )
         except OSError as error:
             raise MetricError(f"cannot run {access.target}: {error.strerror}") from error
-
-
-async def _communicate(process: subprocess.Popen[bytes]) -> tuple[bytes, bytes]:
-    """Return the output and the start of the errors, when the process has ended or has printed too much."""
-    output, errors, pause = b"", b"", _SHORTEST_PAUSE
-    while len(output) <= MAX_BYTES:
-        has_ended = process.poll() is not None
-        chunk = _available(process.stdout)
-        output += chunk
-        errors = (errors + _available(process.stderr))[:MAX_OUTPUT_BYTES]
-        if has_ended and not chunk:
-            break
-        pause = _SHORTEST_PAUSE if chunk else min(pause * 1.5, _LONGEST_PAUSE)
-        await LoopTimer().sleep(pause)
-    return output, errors
-
-
-def _available(stream: IO[bytes] | None) -> bytes:
-    if stream is None:
-        return b""
-    os.set_blocking(stream.fileno(), False)
-    return stream.read(_PIPE_BYTES) or b""
+        output, code = finished.output, finished.code
+        is_too_long = len(output) > MAX_BYTES
+        if code and not is_too_long:
+            how = f"was ended by signal {-code}" if code < 0 else f"ended with exit code {code}"
+            secrets = (*finished.secrets, *access.command[1:])
+            reply = Reply(HookResult.FAILED, f"{access.target} {how}", finished.errors, secrets)
+            raise MetricError(reply.message)
+        origin = f"the output of {access.target}"
+        return parse_document(output, now, origin, per_member=bool(self.definition.per_member))

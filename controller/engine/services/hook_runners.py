@@ -11,9 +11,10 @@ from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from controller.core.model.serials import serial_of
 from controller.core.name_rules.windows import windows_computer_name
 from controller.core.slots.names import Slot
-from controller.engine.services.hook_command import KILL_SECONDS, run_command
+from controller.engine.services.hook_command import run_command
 from controller.engine.services.hook_definition import MAX_SECONDS, not_defined
 from controller.engine.services.hook_reply import Reply, failure
+from controller.engine.system.programs import KILL_SECONDS
 from controller.formats.text import whole_seconds
 
 if TYPE_CHECKING:
