@@ -170,7 +170,12 @@ OUTSIDE = {
         "controller.web.gauges",
         "controller.web.scaling.gauges",
     ),
-    "pydantic": ("controller.spec", "controller.formats", "providers.simulated"),
+    "pydantic": (
+        "controller.cli.options.config",
+        "controller.spec",
+        "controller.formats",
+        "providers.simulated",
+    ),
     "pydantic_core": ("controller.spec", "controller.formats", "providers.simulated"),
     "pytest": ("controller.cli.pytest_plugin",),
     "rich": ("controller.cli.output.live_view", "controller.cli.terminal.columns"),

@@ -14,6 +14,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from controller.cli.options import config_hooks
+from controller.cli.options.config.costs import read_costs
+from controller.cli.options.config.fields import FieldError
+from controller.cli.options.config.metrics import read_metrics
+from controller.cli.options.config.notify import read_receivers
+from controller.cli.options.config.waves import read_policy
 from controller.cli.options.durations import Seconds, has_unit
 from controller.cli.options.settings import COMMAND_LINE_ONLY, Setting, settings_of
 from controller.spec.diagnostics.codes import Code
@@ -139,20 +144,12 @@ class _Reader:
     def _definitions(self, key: str, node: Node) -> None:
         directory = self._file.absolute().parent
         if key == METRICS:
-            from controller.cli.options.config.metrics import read_metrics
-
             self.metrics, problems = read_metrics(node, directory)
         elif key in _WAVES:
-            from controller.cli.options.config.waves import read_policy
-
             self.waves, problems = read_policy(key, node, self.waves)
         elif key in _COSTS:
-            from controller.cli.options.config.costs import read_costs
-
             self.costs, problems = read_costs(key, node, self.costs)
         elif key == NOTIFY:
-            from controller.cli.options.config.notify import read_receivers
-
             self.receivers, problems = read_receivers(node, directory)
         else:
             self.hooks, problems = config_hooks.read_hooks(node, directory)
@@ -195,7 +192,7 @@ class _Reader:
         for setting in settings:
             try:
                 value = _value(setting.option, node)
-            except _InvalidValueError as error:
+            except FieldError as error:
                 if str(error) not in reported:
                     self._report(error.code, node, str(error), help_line=error.remedy)
                 reported.add(str(error))
@@ -240,40 +237,29 @@ class _Reader:
         self.problems.append(Problem(code, message, node.span, help=help_line))
 
 
-class _InvalidValueError(Exception):
-    """A value does not fit its option. Its text is the message for the user."""
-
-    def __init__(self, sentence: str, code: Code = Code.WRONG_TYPE, remedy: str = "") -> None:
-        super().__init__(sentence)
-        self.code = code
-        self.remedy = remedy
-
-
 def _value(option: click.Option, node: Node) -> object:
-    """Return the value in click's format. Raises ``_InvalidValueError``."""
+    """Return the value in click's format. Raises ``FieldError``."""
     if option.multiple:
         if not isinstance(node, SequenceNode):
-            raise _InvalidValueError(f"expected a list, found {describe_value(node)}")
+            raise FieldError(f"expected a list, found {describe_value(node)}")
         return [_single(option, item) for item in node.items]
     return _single(option, node)
 
 
 def _single(option: click.Option, node: Node) -> object:
     if not isinstance(node, ScalarNode) or node.value is None:
-        raise _InvalidValueError(f"expected one value, found {describe_value(node)}")
+        raise FieldError(f"expected one value, found {describe_value(node)}")
     if isinstance(option.type, Seconds) and has_unit(node.text):
         return _converted(option, node)
     wanted, words = _wanted(option)
     if not isinstance(node.value, wanted) or (wanted is not bool and isinstance(node.value, bool)):
         quote = f'quote it: `"{node.text}"`' if wanted is str else ""
-        raise _InvalidValueError(f"expected {words}, found {describe_value(node)}", remedy=quote)
+        raise FieldError(f"expected {words}, found {describe_value(node)}", remedy=quote)
     if isinstance(option.type, click.Choice):
         allowed = [str(one) for one in option.type.choices]
         if node.value not in allowed:
             remedy = suggest_value(node.text, allowed)
-            raise _InvalidValueError(
-                f"`{node.text}` is not an allowed value", Code.UNKNOWN_VALUE, remedy
-            )
+            raise FieldError(f"`{node.text}` is not an allowed value", Code.UNKNOWN_VALUE, remedy)
     return _converted(option, node)
 
 
@@ -281,7 +267,7 @@ def _converted(option: click.Option, node: ScalarNode) -> object:
     try:
         option.type.convert(node.value, option, None)
     except click.BadParameter as error:
-        raise _InvalidValueError(error.message, Code.OUT_OF_RANGE) from error
+        raise FieldError(error.message, Code.OUT_OF_RANGE) from error
     return node.value
 
 

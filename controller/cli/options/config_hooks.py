@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated
 
 import click
 
 from controller.cli.options.config.fields import (
-    read_command,
-    read_fields,
-    read_private_url,
-    read_text,
-    read_variable,
-    read_variables,
-    seconds_reader,
+    NAME,
+    Command,
+    ConfigModel,
+    PrivateUrl,
+    Text,
+    Timeout,
+    Variable,
+    Variables,
+    between,
+    validate,
 )
 from controller.engine.services.hook_definition import MAX_SECONDS, HookDefinition
 from controller.spec.diagnostics.codes import Code
@@ -25,7 +28,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from pathlib import Path
 
-    from controller.cli.options.config.fields import Fields
     from controller.engine.metrics.definition import MetricDefinition
     from controller.engine.notifications.receiver import Receiver
     from controller.spec.diagnostics.diagnostic import Span
@@ -33,12 +35,30 @@ if TYPE_CHECKING:
 KEY = "hooks"
 MAX_QUIET_SECONDS = 3600
 
-_NAME = re.compile(r"[A-Za-z0-9_-]{1,63}")
-"""What specs accept as the name of a hook."""
-
 _SECTION = re.compile(r"[\"']?(?:hooks?|metrics?|notify|notifications?)[\"']?\s*:")
 _URL_KEY = re.compile(r"\b(?:url|prometheus)[\"']?\s*:")
 _URL = re.compile(r"(\b(?:url|prometheus)[\"']?\s*+:\s*+[\"']?+(?:\w++://)?+|://)([^\s\"']+)")
+_EXCLUSIVE = (
+    ("url", "command"),
+    ("passEnv", "url"),
+    ("tokenFile", "command"),
+    ("tokenEnv", "command"),
+    ("caFile", "command"),
+    ("tokenEnv", "tokenFile"),
+)
+
+
+class _Hook(ConfigModel):
+    """Its fields have the names of those of ``HookDefinition``."""
+
+    command: Command = ()
+    url: PrivateUrl = ""
+    timeout_seconds: Timeout = MAX_SECONDS
+    quiet_seconds: Annotated[int, between(0, MAX_QUIET_SECONDS)] = 0
+    pass_env: Variables = ()
+    token_file: Text = ""
+    token_env: Variable = ""
+    ca_file: Text = ""
 
 
 def configured_hooks() -> Mapping[str, HookDefinition]:
@@ -70,10 +90,10 @@ def read_hooks(node: Node, directory: Path) -> tuple[dict[str, HookDefinition], 
     hooks: dict[str, HookDefinition] = {}
     problems: list[Problem] = []
     for name, table in node.entries.items():
-        values, found = _fields(name, table, node.keys[name])
+        hook, found = _hook(name, table, node.keys[name])
         problems += found
-        if not found:
-            hooks[name] = HookDefinition(directory=directory, **values)
+        if hook and not found:
+            hooks[name] = HookDefinition(directory=directory, **hook.model_dump())
     return hooks, problems
 
 
@@ -93,20 +113,20 @@ def _masked(found: re.Match[str]) -> str:
     return found[1] + "*" * len(found[2])
 
 
-def _fields(name: str, table: Node, span: Span) -> tuple[dict[str, Any], list[Problem]]:
-    if not _NAME.fullmatch(name):
+def _hook(name: str, table: Node, span: Span) -> tuple[_Hook | None, list[Problem]]:
+    if not NAME.fullmatch(name):
         words = "the name of a hook must have 1 to 63 letters, digits, `-` or `_`"
-        return {}, [Problem(Code.HOOK, words, span)]
+        return None, [Problem(Code.HOOK, words, span)]
     needs = f"hook `{name}` needs `command` or `url`"
     if not isinstance(table, MappingNode):
         example = f"write `{name}: {{command: [/path/to/program]}}`"
-        return {}, [Problem(Code.WRONG_TYPE, needs, span, help=example)]
-    allowed = f"a hook has {', '.join(_FIELDS)}"
-    values, invalid = read_fields(table, _FIELDS, f"of hook `{name}`", allowed)
-    problems = [*_conflicts(table), *invalid]
+        return None, [Problem(Code.WRONG_TYPE, needs, span, help=example)]
+    allowed = f"a hook has {', '.join(_Hook.allowed_keys())}"
+    hook = validate(_Hook, table, f"of hook `{name}`", allowed)
+    problems = [*_conflicts(table), *hook.problems]
     if not problems and not {"command", "url"} & table.keys.keys():
         problems.append(Problem(Code.MISSING_FIELD, needs, span))
-    return values, problems
+    return hook.model, problems
 
 
 def _conflicts(table: MappingNode) -> list[Problem]:
@@ -115,23 +135,3 @@ def _conflicts(table: MappingNode) -> list[Problem]:
         for key, other in _EXCLUSIVE
         if key in table.keys and other in table.keys
     ]
-
-
-_FIELDS: Fields = {
-    "command": ("command", read_command),
-    "url": ("url", read_private_url),
-    "timeoutSeconds": ("timeout_seconds", seconds_reader(1, MAX_SECONDS)),
-    "quietSeconds": ("quiet_seconds", seconds_reader(0, MAX_QUIET_SECONDS)),
-    "passEnv": ("pass_env", read_variables),
-    "tokenFile": ("token_file", read_text),
-    "tokenEnv": ("token_env", read_variable),
-    "caFile": ("ca_file", read_text),
-}
-_EXCLUSIVE = (
-    ("url", "command"),
-    ("passEnv", "url"),
-    ("tokenFile", "command"),
-    ("tokenEnv", "command"),
-    ("caFile", "command"),
-    ("tokenEnv", "tokenFile"),
-)

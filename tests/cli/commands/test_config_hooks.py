@@ -39,6 +39,9 @@ def test_view_lists_hooks(shell: Shell) -> None:
         ("{command: []}", "`command` needs a list of texts"),
         ("{command: [a, [b]]}", "`command` needs a list of texts"),
         ("{comand: [a]}", "did you mean `command`?"),
+        ("{command: [a], pass_env: [A]}", "did you mean `passEnv`?"),
+        ("{command: [a], timeoutSeconds: null}", "needs a whole number from 1 to 20"),
+        ("{command: [a], timeoutSeconds: '5'}", "needs a whole number from 1 to 20"),
         ("{command: [a], url: 'https://a.example/canary'}", "cannot be combined with `command`"),
         ("{command: [a], timeoutSeconds: 21}", "needs a whole number from 1 to 20"),
         ("{command: [a], quietSeconds: true}", "needs a whole number from 0 to 3600"),
@@ -111,3 +114,10 @@ def test_undefined_hooks_are_warnings(shell: Shell, words: tuple[str, ...]) -> N
         "evenkeel: warning: fleet web: hook nomad is not defined",
         "evenkeel: warning: fleet web: hook smok is not defined",
     ]
+
+
+def test_arguments_stay_as_written(shell: Shell) -> None:
+    """Arguments that look like numbers, flags or null reach the program as they are written."""
+    shell.write("c.yaml", "hooks: {h: {command: [a, 0x10, 1.50, True, ~]}}\n")
+    hook = read_config(shell.folder / "c.yaml", cli).hooks["h"]
+    assert hook.command == ("a", "0x10", "1.50", "True", "~")

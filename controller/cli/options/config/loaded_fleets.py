@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.engine.services.costs import CostKeeper
+from controller.engine.services.waves import WaveReader
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from controller.engine.services.costs import CostKeeper
-    from controller.engine.services.waves import WaveReader
     from controller.engine.setup.compose import Composition
     from controller.spec.values import Fleet
 
@@ -31,8 +32,6 @@ def configured_waves(composition: Composition) -> WaveReader | None:
     config = context.meta.get("evenkeel.config") if context else None
     if context is None or config is None or config.waves is None:
         return None
-    from controller.engine.services.waves import WaveReader
-
     return WaveReader(config.waves, composition.provider, composition.clock, _loaded(context))
 
 
@@ -42,8 +41,6 @@ def configured_costs() -> CostKeeper | None:
     config = context.meta.get("evenkeel.config") if context else None
     if context is None or config is None or config.costs is None:
         return None
-    from controller.engine.services.costs import CostKeeper
-
     # The daemon counts the last valid specs.
     invalid = set() if context.command.name == "run" else context.meta.setdefault(_INVALID, set())
     return CostKeeper(config.costs, _loaded(context), invalid=invalid.copy)

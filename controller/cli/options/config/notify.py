@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
-import re
-from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated
 
-from controller.cli.options.config import fields
-from controller.cli.options.config.fields import FieldError
+from pydantic import AfterValidator
+
+from controller.cli.options.config.fields import (
+    NAME,
+    ConfigModel,
+    FieldError,
+    PrivateUrl,
+    Text,
+    Timeout,
+    Variable,
+    Words,
+    check_selector,
+    needs,
+    validate,
+)
 from controller.core.desired.selector import parse_selector
 from controller.core.notify.alerts import Kind
 from controller.engine.notifications.receiver import Format, Receiver
@@ -18,13 +29,58 @@ from controller.spec.yaml.nodes import MappingNode, Node, is_null
 from controller.spec.yaml.source import Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Iterator
     from pathlib import Path
 
     from controller.spec.diagnostics.diagnostic import Span
 
-_NAME = re.compile(r"[A-Za-z0-9_-]{1,63}")
 _EXAMPLE = "write `notify: {team: {format: Slack, urlEnv: SLACK_WEBHOOK}}`"
+
+
+def _choice(text: str, allowed: list[str]) -> str:
+    for choice in allowed:
+        if choice.lower() == text.lower():
+            return choice
+    raise FieldError(f"cannot be `{text}`", Code.UNKNOWN_VALUE, suggest_value(text, allowed))
+
+
+def _format(text: str) -> str:
+    return _choice(text, [form.value for form in Format])
+
+
+def _events(words: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(_choice(word, [kind.value for kind in Kind]) for word in words)
+
+
+class _Receiver(ConfigModel):
+    url: PrivateUrl = ""
+    url_env: Variable = ""
+    format: Annotated[Text, AfterValidator(_format)] = Format.JSON
+    events: Annotated[
+        Words, needs("a list of texts", "write `[RolledBack, Stalled]`"), AfterValidator(_events)
+    ] = ()
+    selector: Annotated[Text, AfterValidator(check_selector)] = ""
+    timeout_seconds: Timeout = MAX_SECONDS
+    token_file: Text = ""
+    token_env: Variable = ""
+    ca_file: Text = ""
+
+    def to_receiver(self, directory: Path) -> Receiver:
+        access = HookDefinition(
+            url=self.url,
+            timeout_seconds=self.timeout_seconds,
+            directory=directory,
+            token_file=self.token_file,
+            token_env=self.token_env,
+            ca_file=self.ca_file,
+        )
+        return Receiver(
+            access,
+            format=Format(self.format),
+            url_env=self.url_env,
+            events=frozenset(self.events) or None,
+            selects=parse_selector(self.selector).matches if self.selector else None,
+        )
 
 
 def read_receivers(node: Node, directory: Path) -> tuple[dict[str, Receiver], list[Problem]]:
@@ -36,74 +92,34 @@ def read_receivers(node: Node, directory: Path) -> tuple[dict[str, Receiver], li
     receivers: dict[str, Receiver] = {}
     problems: list[Problem] = []
     for name, table in node.entries.items():
-        values, found = _values(name, table, node.keys[name])
+        receiver, found = _receiver(name, table, node.keys[name])
         problems += found
-        if not found:
-            own = {key: values.pop(key) for key in _OWN if key in values}
-            receivers[name] = replace(
-                Receiver(HookDefinition(directory=directory, **values)), **own
-            )
+        if receiver and not found:
+            receivers[name] = receiver.to_receiver(directory)
     return receivers, problems
 
 
-def _values(name: str, table: Node, span: Span) -> tuple[dict[str, Any], list[Problem]]:
-    if not _NAME.fullmatch(name):
+def _receiver(name: str, table: Node, span: Span) -> tuple[_Receiver | None, list[Problem]]:
+    if not NAME.fullmatch(name):
         words = "the name of a receiver must have 1 to 63 letters, digits, `-` or `_`"
-        return {}, [Problem(Code.UNKNOWN_VALUE, words, span)]
+        return None, [Problem(Code.UNKNOWN_VALUE, words, span)]
     if not isinstance(table, MappingNode):
         words = f"receiver `{name}` needs a mapping of settings"
-        return {}, [Problem(Code.WRONG_TYPE, words, span, help=_EXAMPLE)]
-    allowed = f"a receiver has {', '.join(_FIELDS)}"
-    values, problems = fields.read_fields(table, _FIELDS, f"of receiver `{name}`", allowed)
-    return values, problems or list(_incomplete(name, table, span, values.get("format")))
+        return None, [Problem(Code.WRONG_TYPE, words, span, help=_EXAMPLE)]
+    allowed = f"a receiver has {', '.join(_Receiver.allowed_keys())}"
+    receiver = validate(_Receiver, table, f"of receiver `{name}`", allowed)
+    if receiver.model is None:
+        return None, receiver.problems
+    return receiver.model, list(_incomplete(name, table, span, Format(receiver.model.format)))
 
 
-def _incomplete(name: str, table: MappingNode, span: Span, form: object) -> Iterator[Problem]:
+def _incomplete(name: str, table: MappingNode, span: Span, form: Format) -> Iterator[Problem]:
     needed = {("url", "urlEnv"): True, ("tokenFile", "tokenEnv"): form is Format.PAGER_DUTY}
-    for (one, other), is_needed in needed.items():
-        if one in table.keys and other in table.keys:
-            words = f"`{other}` cannot be combined with `{one}`"
+    for (key, other), is_needed in needed.items():
+        if key in table.keys and other in table.keys:
+            words = f"`{other}` cannot be combined with `{key}`"
             yield Problem(Code.FIELDS_EXCLUDE, words, table.keys[other])
-        elif is_needed and not {one, other} & table.keys.keys():
-            what = "" if one == "url" else " with the integration key"
-            words = f"receiver `{name}` needs `{one}` or `{other}`{what}"
+        elif is_needed and not {key, other} & table.keys.keys():
+            what = "" if key == "url" else " with the integration key"
+            words = f"receiver `{name}` needs `{key}` or `{other}`{what}"
             yield Problem(Code.MISSING_FIELD, words, span)
-
-
-def _choice(text: str, allowed: Sequence[str]) -> str:
-    found = next((one for one in allowed if one.lower() == text.lower()), None)
-    if found is None:
-        remedy = suggest_value(text, list(allowed))
-        raise FieldError(f"cannot be `{text}`", Code.UNKNOWN_VALUE, remedy)
-    return found
-
-
-def _format(node: Node) -> Format:
-    return Format(_choice(fields.read_text(node), [one.value for one in Format]))
-
-
-def _events(node: Node) -> frozenset[str]:
-    words = fields.read_words(node, "write `[RolledBack, Stalled]`")
-    return frozenset(_choice(one, [kind.value for kind in Kind]) for one in words)
-
-
-def _selector(node: Node) -> Callable[[Mapping[str, str]], bool]:
-    try:
-        return parse_selector(fields.read_text(node)).matches
-    except ValueError as error:
-        raise FieldError(f"is invalid: {error}", Code.UNKNOWN_VALUE) from None
-
-
-_FIELDS: fields.Fields = {
-    "url": ("url", fields.read_private_url),
-    "urlEnv": ("url_env", fields.read_variable),
-    "format": ("format", _format),
-    "events": ("events", _events),
-    "selector": ("selects", _selector),
-    "timeoutSeconds": ("timeout_seconds", fields.seconds_reader(1, MAX_SECONDS)),
-    "tokenFile": ("token_file", fields.read_text),
-    "tokenEnv": ("token_env", fields.read_variable),
-    "caFile": ("ca_file", fields.read_text),
-}
-_OWN = ("url_env", "format", "events", "selects")
-"""The attributes of a receiver. The others are those of its request."""
