@@ -7,15 +7,13 @@ run in random order. Three problems that a real loop hides raise errors:
 * ``LivelockError``: callbacks run without end, and the time does not advance.
 * ``ThreadError``: work was given to a thread, whose timing no seed determines.
 
-Most of the time of a simulation is spent in this loop. It therefore replaces the iteration of asyncio's loop by one
-without real files and timers, and stores calls as lists instead of handles. It relies on private parts of
-``BaseEventLoop``, which ``test_simulated_loop.py`` checks.
+The loop has its own queue and timers, and runs them all inside a single callback of asyncio's loop. Most of the time of
+a simulation is spent here, so calls are stored as lists instead of handles.
 """
 
 from __future__ import annotations
 
 import asyncio
-import selectors
 from contextvars import Context, copy_context
 from datetime import datetime
 from functools import partial
@@ -39,10 +37,6 @@ _TIE = 1e-6
 """A random delay of up to this many seconds is added to each timer, so that timers for the same time fire in random
 order."""
 
-_UPDATE_CALL_GRAPH = getattr(asyncio.tasks, "_discard_awaited_by", None)
-"""A callback of ``gather`` in Python 3.14 that only serves debuggers. It is left out of the random order, so that a seed gives
-the same run in each version."""
-
 
 class DeadlockError(AssertionError):
     """A task waits for something that cannot happen any more."""
@@ -54,14 +48,6 @@ class LivelockError(AssertionError):
 
 class ThreadError(AssertionError):
     """Work was given to a thread."""
-
-
-class _NoSelector(selectors.SelectSelector):
-    """A selector that must not be used, because simulated code waits for no files."""
-
-    def select(self, timeout: float | None = None) -> list[Any]:
-        """Raise ``ThreadError``."""
-        raise ThreadError(f"the simulated loop waited {timeout} s for files")
 
 
 class _Call(list[Any]):
@@ -81,20 +67,27 @@ class _Call(list[Any]):
         return not self
 
 
+def _updates_call_graph(callback: partial[object]) -> bool:
+    """Whether this is the callback with which ``gather`` tells debuggers that a list of tasks is no longer awaited.
+
+    Only Python 3.14 has it. It is left out of the random order, so that a seed gives the same run in each version.
+    """
+    is_of_asyncio = getattr(callback.func, "__module__", None) == asyncio.gather.__module__
+    return is_of_asyncio and any(isinstance(argument, list) for argument in callback.args)
+
+
 class SimulatedLoop(asyncio.SelectorEventLoop):
     """A loop whose time starts at 0 and whose order is drawn from ``rng``."""
-
-    _ready: list[_Call]
-    _scheduled: list[tuple[float, int, _Call]]
-    _stopping: bool
 
     get_debug = staticmethod(bool)  # False; asyncio calls it for each future and each task
 
     def __init__(self, rng: random.Random) -> None:
-        super().__init__(_NoSelector())
+        super().__init__()
         self.now = 0.0
-        self._ready = []
-        self._timers = 0
+        self._calls: list[_Call] = []
+        self._timers: list[tuple[float, int, _Call]] = []
+        self._timer_count = 0
+        self._is_last_iteration = False
         self._chance = rng.random
         self._shuffle = rng.shuffle
 
@@ -109,11 +102,11 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         context: Context | None = None,
     ) -> _Call:
         """Run ``callback`` in the next iteration, in random order with the other callbacks of that iteration."""
-        if type(callback) is partial and callback.func is _UPDATE_CALL_GRAPH:
+        if type(callback) is partial and _updates_call_graph(callback):
             callback(*args)
             return _Call()
         call = _Call((copy_context() if context is None else context, callback, args))
-        self._ready.append(call)
+        self._calls.append(call)
         return call
 
     def call_at(  # type: ignore[override]  # as above
@@ -126,8 +119,8 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         """Run ``callback`` at a time, in random order with other callbacks of that time."""
         call = _Call((copy_context() if context is None else context, callback, args))
         # The number prevents that calls are compared.
-        self._timers += 1
-        heappush(self._scheduled, (when + _TIE * self._chance(), self._timers, call))
+        self._timer_count += 1
+        heappush(self._timers, (when + _TIE * self._chance(), self._timer_count, call))
         return call
 
     def call_later(  # type: ignore[override]  # as above
@@ -148,17 +141,43 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         """Raise ``ThreadError``."""
         raise ThreadError("a thread called into the loop")
 
-    def _run_once(self) -> None:
-        """Run iterations until the loop is stopped. Returning to asyncio after each one would double the time.
+    def stop(self) -> None:
+        """Let ``run_forever`` return after this iteration."""
+        self._is_last_iteration = True
 
-        An iteration runs every callback that was ready at its start, in random order.
-        """
-        timers, iterations = self._scheduled, 0
+    def run_forever(self) -> None:
+        """Run until ``stop`` is called. Raises ``DeadlockError`` or ``LivelockError``."""
+        errors: list[Exception] = []
+
+        def iterate() -> None:
+            try:
+                self._iterate_until_stopped()
+            except Exception as error:  # noqa: BLE001 -- raised below; asyncio would only log it
+                errors.append(error)
+
+        super().call_soon(iterate)
+        super().stop()  # asyncio's loop then runs this one callback and returns
+        try:
+            super().run_forever()
+        finally:
+            self._is_last_iteration = False
+        if errors:
+            raise errors.pop()
+
+    def close(self) -> None:
+        """Close the loop, and drop the calls that are left."""
+        super().close()
+        self._calls.clear()
+        self._timers.clear()
+
+    def _iterate_until_stopped(self) -> None:
+        """Run iterations. Each runs every callback that was ready at its start, in random order."""
+        timers, iterations = self._timers, 0
         while True:
-            ready, self._ready = self._ready, []
+            ready, self._calls = self._calls, []
             if len(ready) > 1:
                 self._shuffle(ready)
-            elif not ready and not self._stopping and self._advance_to_next_timer():
+            elif not ready and not self._is_last_iteration and self._advance_to_next_timer():
                 iterations = 0
             iterations += 1
             if iterations > STEPS_WITHOUT_TIME:
@@ -167,7 +186,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
             while timers and timers[0][0] < self.now + _TIE:
                 ready.append(heappop(timers)[2])
             self._call_all(ready)
-            if self._stopping:
+            if self._is_last_iteration:
                 return
 
     def _call_all(self, calls: list[_Call]) -> None:
@@ -185,7 +204,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
 
     def _advance_to_next_timer(self) -> bool:
         """Advance the time to the next timer. Return False if a timer is already due."""
-        timers = self._scheduled
+        timers = self._timers
         while timers and not timers[0][2]:
             heappop(timers)
         if not timers:

@@ -6,6 +6,7 @@ import asyncio
 import random
 import subprocess
 import sys
+import weakref
 
 import pytest
 
@@ -47,6 +48,15 @@ def test_seed_determines_the_order() -> None:
     assert orders[0] == orders[1]
     assert len(set(orders)) > 1
     assert all(sorted(order) == list(range(6)) for order in orders)
+
+
+def test_same_order_in_each_python_version() -> None:
+    """A seed gives the same order in each version of Python, also after ``gather`` has returned."""
+
+    async def twice() -> list[int]:
+        return await sleepers(5) + await sleepers(5)
+
+    assert run(random.Random(7), twice) == [2, 3, 4, 0, 1, 2, 3, 4, 0, 1]
 
 
 def test_ready_tasks_are_shuffled() -> None:
@@ -117,8 +127,8 @@ def test_exception_in_background_fails_the_run() -> None:
         run(random.Random(1), fail_in_background)
 
 
-def test_private_parts_of_asyncio() -> None:
-    """Cancelled calls are never made, and asyncio closes the loop's own queues."""
+def test_cancelled_calls() -> None:
+    """Cancelled calls are never made, and the others are made at their times."""
     loop = SimulatedLoop(random.Random(1))
     called: list[str] = []
     try:
@@ -129,15 +139,22 @@ def test_private_parts_of_asyncio() -> None:
         never.cancel()
         assert never.cancelled()
         loop.call_later(5, loop.stop)
-        assert (len(loop._ready), len(loop._scheduled)) == (2, 3)
         loop.run_forever()
-        assert (called, loop._ready, loop._scheduled) == (["soon", "later"], [], [])
+        assert called == ["soon", "later"]
         assert loop.time() == pytest.approx(5, abs=1e-5)
-        loop.call_soon(called.append, "closed")
-        loop.call_later(1, called.append, "closed")
     finally:
         loop.close()
-    assert (loop._ready, loop._scheduled) == ([], [])
+
+
+def test_closed_loop_drops_its_calls() -> None:
+    """A closed loop does not keep the arguments of its remaining calls alive."""
+    loop, argument = SimulatedLoop(random.Random(1)), asyncio.Event()
+    loop.call_soon(id, argument)
+    loop.call_later(1, id, argument)
+    reference = weakref.ref(argument)
+    del argument
+    loop.close()
+    assert reference() is None
 
 
 def test_callback_exceptions_are_reported() -> None:
