@@ -70,27 +70,26 @@ INSTALLED = Path(sys.executable).parent
 _SHARED = "PYTEST_PRELOADED_PROGRAM"
 
 CLIENT = """#!{python} -IS
-import _signal, _socket, marshal, posix, sys  # os, json, signal and socket would take four times as long
+import marshal, os, signal, socket, sys
 
 DEFAULTS = {{b"PYTHONUNBUFFERED", b"PYTHONDONTWRITEBYTECODE"}}
-env = posix.environ
+env = dict(os.environb)
 locale = env.get(b"LC_ALL") or env.get(b"LC_CTYPE") or env.get(b"LANG") or b"C.UTF-8"
 if env.get(b"PYTHONPATH") == {root!r}:
     DEFAULTS.add(b"PYTHONPATH")
 if locale != b"C.UTF-8" or any(name.startswith(b"PYTHON") for name in env.keys() - DEFAULTS):
-    posix.execv({program!r}, [{program!r}, *sys.argv[1:]])  # this locale or option takes effect at the start only
-server = _socket.socket(_socket.AF_UNIX)
+    os.execv({program!r}, [{program!r}, *sys.argv[1:]])  # this locale or option takes effect at the start only
+server = socket.socket(socket.AF_UNIX)
 server.connect({address!r})
-request = marshal.dumps([sys.argv[1:], posix.getcwd(), env])
-files = b"".join(number.to_bytes(4, sys.byteorder) for number in (0, 1, 2))
-server.sendmsg([len(request).to_bytes(4, "big")], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, files)])
+request = marshal.dumps([sys.argv[1:], os.getcwd(), env])
+socket.send_fds(server, [len(request).to_bytes(4, "big")], [0, 1, 2])
 server.sendall(request)
 answers = open(server.fileno(), "rb")
 process = int(answers.readline())
-for number in (_signal.SIGTERM, _signal.SIGINT, _signal.SIGHUP, _signal.SIGUSR1):
-    _signal.signal(number, lambda number, frame: posix.kill(process, number))
+for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1):
+    signal.signal(number, lambda number, frame: os.kill(process, number))
 server.send(b"!")  # signals can be sent from now on
-posix._exit(int(answers.readline() or 137))
+os._exit(int(answers.readline() or 137))
 """
 
 
