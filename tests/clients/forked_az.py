@@ -11,7 +11,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import traceback
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -24,8 +23,6 @@ if TYPE_CHECKING:
 
 TIMEOUT = 180
 SPEED = 600
-PAUSE_DIVISOR = 5
-"""az pauses at least a second between polls. Its pauses are shortened, as the region's clock is faster."""
 
 SETTINGS = {
     "AZURE_CORE_AUTO_UPGRADE": "no",
@@ -133,9 +130,3 @@ def _import_recurring(names: list[str]) -> None:
                 importlib.import_module(name)
     _used_once.update(names)
     gc.freeze()
-
-
-def shorten_pauses() -> None:
-    """Shorten the pauses of this process and its forks. Call it before az is imported."""
-    pause = time.sleep
-    time.sleep = lambda seconds: pause(seconds / PAUSE_DIVISOR)

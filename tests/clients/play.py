@@ -152,7 +152,6 @@ def main() -> int:
                 print(f"{one.name}:{command.line} az {filled(command.text, one.variables)}")
         return 0
     evenkeel, results = options.evenkeel.resolve(), []
-    forked_az.shorten_pauses()
     with tempfile.TemporaryDirectory() as home, forked_az.confined(Path(home)):
         if (FOLDER / "files").is_dir():
             shutil.copytree(FOLDER / "files", home, dirs_exist_ok=True)
