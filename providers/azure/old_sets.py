@@ -18,6 +18,7 @@ from providers.azure.documents.views import Vm, decode, instance_of
 from providers.azure.paging import read_list
 from providers.azure.reading import COMPUTE_API, Reader
 from providers.azure.resources import list_resources, read_resources
+from providers.azure.writing import Writer
 from providers.base import ScaleSetRef, TrafficChange
 from providers.documents import mapping_in, mappings_in
 from providers.errors import Forbidden, NotFound, Rejected, Transient
@@ -47,11 +48,11 @@ async def read_old_set(
     (document,) = await read_resources(connection, [set_id], {})
     if document is None:
         return None
-    properties, parts = mapping_in(document, "properties"), set_id.split("/")
+    properties = mapping_in(document, "properties")
     tags = {name: str(value) for name, value in mapping_in(document, "tags").items()}
     if str(properties.get("orchestrationMode")).lower() == "flexible":
         return OldSet(tags, is_flexible=True)
-    ref = ScaleSetRef(parts[2], parts[4], parts[-1], region)
+    ref = _ref_of(set_id, region)
     is_plain = is_availability_set(set_id)
     found = await (
         _availability_set_vms(connection, set_id, properties)
@@ -74,13 +75,17 @@ async def change_old_vm(connection: Connection, region: str, change: OldVmChange
     """Start or deallocate a VM, or set its admin state in backend pools."""
     vm, action = change.vm, change.action
     if action in {OldVmAction.DEALLOCATE, OldVmAction.START}:
-        query = {"api-version": COMPUTE_API}
-        await connection.change("POST", f"{vm.id}/{action}", query, region=region)
+        await Writer(connection, _ref_of(change.set_id, region)).power_old_vm(change)
         return
     nics, stops = {vm.name: vm.nics}, action is OldVmAction.STOP_TRAFFIC
     for pool in change.pools:
         wanted = TrafficChange(pool, stop=nics if stops else {}, restore={} if stops else nics)
         await backend_pools.change_traffic(connection, region, wanted)
+
+
+def _ref_of(set_id: str, region: str) -> ScaleSetRef:
+    parts = set_id.split("/")
+    return ScaleSetRef(parts[2], parts[4], parts[-1], region)
 
 
 async def _uniform_vms(

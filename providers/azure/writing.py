@@ -1,11 +1,9 @@
-"""Changes scale sets and instances. Each call is one request that returns when Azure has accepted it.
+"""Changes scale sets and instances with azure-mgmt-compute. Each call is one request that returns when Azure has accepted it.
 
 Nothing is sent twice, and no call waits for completion (``polling=False``). Requests that create something have the
 header ``If-None-Match: *``, so they never change an existing resource; other changes send the etag that was read.
 ``forceDeletion`` is always sent, because Azure once treated a missing value as true for VMs whose disks are deleted
 with them.
-
-The requests that scale a fleet are built here, because importing the SDK's compute client takes longer than sending them.
 """
 
 from __future__ import annotations
@@ -13,11 +11,9 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, cast
-from urllib.parse import quote
+from typing import TYPE_CHECKING
 
 from azure.core import MatchConditions
-from azure.core.rest import HttpRequest
 
 from providers.azure.documents.request_bodies import (
     extension_body,
@@ -34,14 +30,16 @@ from providers.azure.http.transport_errors import answer_of, arm_errors
 from providers.azure.reading import COMPUTE_API, Reader
 from providers.base import PowerOperation
 from providers.errors import NotFound, OutcomeUnknown, ProviderError, Rejected, Transient
+from providers.migration.interface import OldVmAction, is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from azure.core.pipeline import PipelineResponse
-    from azure.core.rest import AsyncHttpResponse
+    from azure.core.rest import AsyncHttpResponse, HttpRequest
     from azure.mgmt.compute.aio.operations import (
         VirtualMachineExtensionsOperations,
+        VirtualMachineScaleSetsOperations,
         VirtualMachinesOperations,
     )
 
@@ -49,7 +47,6 @@ if TYPE_CHECKING:
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.responses import Answer
     from providers.base import (
-        Document,
         InstallExtension,
         InstallPatches,
         InstanceRequest,
@@ -58,9 +55,9 @@ if TYPE_CHECKING:
         ScaleSetRequest,
         SetUserData,
     )
+    from providers.migration.interface import OldVmChange
 
 _OPERATION = "azure-asyncoperation"
-_IF_MISSING = {"If-None-Match": "*"}
 
 
 class _ResponseHook:
@@ -82,16 +79,25 @@ class Writer:
 
     async def create_scale_set(self, request: ScaleSetRequest) -> ScaleSet:
         """Create the scale set. Raises ``Conflict`` if it exists."""
-        body = set_body(self.ref, request)
-        answer = await self._write("PUT", self._set_path, body, _IF_MISSING)
+        answer = await self._send(
+            self._scale_sets.begin_create_or_update,
+            self.ref.name,
+            set_body(self.ref, request),
+            match_condition=MatchConditions.IfMissing,
+        )
         return await self._changed_scale_set(answer, request)
 
     async def change_scale_set(self, request: ScaleSetRequest, etag: str) -> ScaleSet:
         """Change tags and zones of the scale set. Raises ``Conflict`` if its etag is no longer ``etag``."""
         _need_etag(etag, f"the scale set {self.ref.name}")
-        # If-Match needs the quotes, which some answers leave out.
-        unchanged = {"If-Match": etag if etag.startswith(('"', "W/", "'")) else f'"{etag}"'}
-        answer = await self._write("PATCH", self._set_path, set_change(request), unchanged)
+        # The SDK adds the quotes that If-Match needs, which some answers leave out.
+        answer = await self._send(
+            self._scale_sets.begin_update,
+            self.ref.name,
+            set_change(request),
+            etag=etag,
+            match_condition=MatchConditions.IfNotModified,
+        )
         return await self._changed_scale_set(answer, request)
 
     async def create(self, request: InstanceRequest) -> str | None:
@@ -99,8 +105,13 @@ class Writer:
 
         Returns the URL of the operation, where the error can be read if it fails.
         """
-        path, body = self._path("virtualMachines", request.name), vm_body(self.ref, request)
-        return (await self._write("PUT", path, body, _IF_MISSING)).headers.get(_OPERATION)
+        answer = await self._send(
+            self._vms.begin_create_or_update,
+            request.name,
+            vm_body(self.ref, request),
+            match_condition=MatchConditions.IfMissing,
+        )
+        return answer.headers.get(_OPERATION)
 
     async def delete(self, names: Sequence[str]) -> str | None:
         """Start to delete these instances as one batch. Names that do not exist are ignored.
@@ -113,7 +124,12 @@ class Writer:
         if not chosen or not all(chosen) or any("*" in name for name in chosen):
             # Azure might treat an empty list or "*" as all instances.
             raise Rejected("InvalidParameter", "a deletion needs the full names of the instances")
-        answer = await self._delete("POST", f"{self._set_path}/delete", {"instanceIds": chosen})
+        answer = await self._send(
+            self._scale_sets.begin_delete_instances,
+            self.ref.name,
+            {"instanceIds": chosen},
+            force_deletion=False,
+        )
         return answer.headers.get(_OPERATION)
 
     async def delete_one(self, name: str) -> str | None:
@@ -122,7 +138,7 @@ class Writer:
         Returns the URL of the operation.
         """
         try:
-            answer = await self._delete("DELETE", self._path("virtualMachines", name))
+            answer = await self._send(self._vms.begin_delete, name, force_deletion=False)
         except NotFound:
             return None
         return answer.headers.get(_OPERATION)
@@ -137,19 +153,15 @@ class Writer:
                 "OperationNotAllowed", f"the scale set {self.ref.name} still has instances"
             )
         with suppress(NotFound):
-            await self._delete("DELETE", self._set_path)
+            await self._send(self._scale_sets.begin_delete, self.ref.name, force_deletion=False)
 
     async def install(self, name: str, extension: InstallExtension) -> str | None:
         """Start to install an extension on an instance. Returns the URL of the operation."""
-        hook = _ResponseHook()
-        call = self._extensions.begin_create_or_update(
-            self.ref.resource_group,
-            name,
-            extension.name,
-            cast("Any", extension_body(self.ref, extension)),
-            **self._options(hook),
+        body = extension_body(self.ref, extension)
+        answer = await self._send(
+            self._extensions.begin_create_or_update, name, extension.name, body
         )
-        return (await self._send(call, hook)).headers.get(_OPERATION)
+        return answer.headers.get(_OPERATION)
 
     async def power(self, name: str, operation: PowerOperation) -> str | None:
         """Start a power operation on an instance. Returns the URL of the operation."""
@@ -162,26 +174,17 @@ class Writer:
             PowerOperation.REIMAGE: self._vms.begin_reimage,
             PowerOperation.PERFORM_MAINTENANCE: self._vms.begin_perform_maintenance,
         }
-        hook = _ResponseHook()
-        call = begin[operation](self.ref.resource_group, name, **self._options(hook))
-        return (await self._send(call, hook)).headers.get(_OPERATION)
+        answer = await self._send(begin[operation], name)
+        return answer.headers.get(_OPERATION)
 
     async def remove_extension(self, name: str, extension: str) -> None:
         """Start to remove an extension. Azure answers 204 if the instance does not have it."""
-        hook = _ResponseHook()
-        call = self._extensions.begin_delete(
-            self.ref.resource_group, name, extension, **self._options(hook)
-        )
-        await self._send(call, hook)
+        await self._send(self._extensions.begin_delete, name, extension)
 
     async def install_patches(self, name: str, patches: InstallPatches) -> str | None:
         """Start to install updates of the guest. Returns the URL of the operation."""
-        body = patches_body(patches)
-        hook = _ResponseHook()
-        call = self._vms.begin_install_patches(
-            self.ref.resource_group, name, cast("Any", body), **self._options(hook)
-        )
-        return (await self._send(call, hook)).headers.get(_OPERATION)
+        answer = await self._send(self._vms.begin_install_patches, name, patches_body(patches))
+        return answer.headers.get(_OPERATION)
 
     async def set_user_data(self, name: str, change: SetUserData) -> str | None:
         """Start to replace the user data. The request has no other property, so it needs no etag.
@@ -189,52 +192,52 @@ class Writer:
         Returns the URL of the operation.
         """
         body = {"properties": {"userData": change.user_data}}
-        hook = _ResponseHook()
-        call = self._vms.begin_update(
-            self.ref.resource_group, name, cast("Any", body), **self._options(hook)
-        )
-        return (await self._send(call, hook)).headers.get(_OPERATION)
+        answer = await self._send(self._vms.begin_update, name, body)
+        return answer.headers.get(_OPERATION)
 
     async def tag(self, vm: Vm, change: Mapping[str, str | None]) -> None:
         """Change tags of an instance that was just read. Raises ``Conflict`` if it was changed since."""
         _need_etag(vm.etag, vm.name)
-        hook = _ResponseHook()
-        call = self._vms.begin_update(
-            self.ref.resource_group,
+        await self._send(
+            self._vms.begin_update,
             vm.name,
-            cast("Any", tags_body(vm.tags or {}, change)),
+            tags_body(vm.tags or {}, change),
             etag=vm.etag,
             match_condition=MatchConditions.IfNotModified,
-            **self._options(hook),
         )
-        await self._send(call, hook)
 
-    async def _write(
-        self, method: str, path: str, body: Document, condition: Mapping[str, str]
+    async def power_old_vm(self, change: OldVmChange) -> None:
+        """Start or deallocate a VM of an old set, which is this writer's ``ref``."""
+        # For a VM of a Uniform scale set, this is its instance id and not its name.
+        vm = change.vm.id.rpartition("/")[2]
+        starts = change.action is OldVmAction.START
+        if is_availability_set(change.set_id):
+            await self.power(vm, PowerOperation.START if starts else PowerOperation.DEALLOCATE)
+            return
+        vms = self.connection.compute(self.ref.subscription).virtual_machine_scale_set_vms
+        await self._send(vms.begin_start if starts else vms.begin_deallocate, self.ref.name, vm)
+
+    async def _send(
+        self, begin: Callable[..., Awaitable[object]], *arguments: object, **options: object
     ) -> Answer:
-        query, headers = {"api-version": COMPUTE_API}, {"Accept": "application/json", **condition}
-        return await self._begin(
-            HttpRequest(method, path, params=query, headers=headers, json=body)
-        )
-
-    async def _delete(self, method: str, path: str, body: Document | None = None) -> Answer:
-        query = {"api-version": COMPUTE_API, "forceDeletion": "false"}
-        return await self._begin(HttpRequest(method, path, params=query, json=body))
-
-    async def _begin(self, request: HttpRequest) -> Answer:
-        hook = _ResponseHook()
-        options = {"raw_response_hook": hook, REGION: self.ref.location}
-        return await self._send(self.connection.begin(request, **options), hook)
-
-    async def _send(self, call: Awaitable[object], hook: _ResponseHook) -> Answer:
-        """Await a call and return Azure's answer. Raises ``ProviderError``.
+        """Call a method of the SDK for the scale set's resource group, and return Azure's answer. Raises ``ProviderError``.
 
         If the connection is lost while the body of a 2xx answer is read, the request was accepted.
         """
+        hook = _ResponseHook()
+        call = begin(
+            self.ref.resource_group,
+            *arguments,
+            polling=False,
+            api_version=COMPUTE_API,
+            raw_response_hook=hook,
+            **{REGION: self.ref.location},
+            **options,
+        )
         try:
             with arm_errors(mutation=True, now=lambda: self.connection.clock.now):
                 async with asyncio.timeout(CALL_SECONDS):
-                    await call
+                    await _with_body(call, hook)
         except OutcomeUnknown:
             if hook.response is None or not answer_of(hook.response).is_success:
                 raise
@@ -260,13 +263,9 @@ class Writer:
             )
         return found
 
-    def _options(self, hook: _ResponseHook) -> dict[str, Any]:
-        return {
-            "polling": False,
-            "api_version": COMPUTE_API,
-            "raw_response_hook": hook,
-            REGION: self.ref.location,
-        }
+    @property
+    def _scale_sets(self) -> VirtualMachineScaleSetsOperations:
+        return self.connection.compute(self.ref.subscription).virtual_machine_scale_sets
 
     @property
     def _vms(self) -> VirtualMachinesOperations:
@@ -276,14 +275,16 @@ class Writer:
     def _extensions(self) -> VirtualMachineExtensionsOperations:
         return self.connection.compute(self.ref.subscription).virtual_machine_extensions
 
-    @property
-    def _set_path(self) -> str:
-        return self._path("virtualMachineScaleSets", self.ref.name)
 
-    def _path(self, kind: str, name: str) -> str:
-        parts = (self.ref.subscription, self.ref.resource_group, name)
-        subscription, group, name = (quote(part, safe="") for part in parts)
-        return f"/subscriptions/{subscription}/resourceGroups/{group}/providers/Microsoft.Compute/{kind}/{name}"
+async def _with_body(call: Awaitable[object], hook: _ResponseHook) -> None:
+    """Await a call of the SDK, and read the body of its answer in any case, which frees the connection."""
+    try:
+        await call
+    except ValueError:
+        # The SDK gives up before the body if Retry-After is not a whole number, such as a date.
+        if hook.response is None or not answer_of(hook.response).is_success:
+            raise
+        await hook.response.read()
 
 
 def _need_etag(etag: str | None, name: str) -> None:

@@ -9,14 +9,12 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from http import HTTPStatus
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Protocol, Self
 from urllib.parse import urlencode
 
 from azure.core import AsyncPipelineClient, AzureClouds
 from azure.core.credentials import AccessToken
-from azure.core.exceptions import HttpResponseError
 from azure.core.pipeline import policies
 from azure.core.rest import HttpRequest
 
@@ -115,12 +113,14 @@ class Connection:
             endpoint.credential() if endpoint.credential else NoCredential()
         )
         self._clients: dict[str, ComputeManagementClient] = {}
+        # All clients have the same policies, and with them the same token.
+        self._policies = self._new_policies()
         self._plain: AsyncPipelineClient[HttpRequest, AsyncHttpResponse] = AsyncPipelineClient(
-            endpoint.url, policies=self._policies(), transport=self._transport
+            endpoint.url, policies=self._policies, transport=self._transport
         )
 
     def compute(self, subscription: str) -> ComputeManagementClient:
-        """The SDK's client for a subscription. Only operations on existing VMs need it; its import takes longer than a pass."""
+        """The SDK's client for a subscription. It is large, so it is imported at the first change."""
         if subscription not in self._clients:
             from azure.mgmt.compute.aio import ComputeManagementClient
 
@@ -131,7 +131,7 @@ class Connection:
                 # URL and scopes are given here; otherwise the SDK would read them from the environment.
                 cloud_setting=AzureClouds.AZURE_PUBLIC_CLOUD,
                 credential_scopes=list(self._endpoint.scopes),
-                policies=self._policies(),
+                policies=self._policies,
                 transport=self._transport,
             )
         return self._clients[subscription]
@@ -201,14 +201,6 @@ class Connection:
             return answer
         raise error_of(answer, mutation=True, now=self.clock.now)
 
-    async def begin(self, request: HttpRequest, **options: Any) -> None:
-        """Send a change as the SDK's clients do, and with their exceptions. Hooks get the response before its body is read."""
-        request.url = self._whole_url(request.url)
-        response = await self._plain.send_request(request, stream=True, **options)
-        await response.read()
-        if not HTTPStatus.OK <= response.status_code < HTTPStatus.MULTIPLE_CHOICES:
-            raise HttpResponseError(response=response)
-
     async def close(self) -> None:
         """Close the transport and the credential."""
         await self._transport.close()
@@ -226,7 +218,7 @@ class Connection:
             return base.rstrip("/") + url
         return self._plain.format_url(url)
 
-    def _policies(self) -> list[Any]:
+    def _new_policies(self) -> list[Any]:
         options = self._options
         headers = policies.HeadersPolicy()
         if options.correlation:
@@ -276,5 +268,5 @@ class NoCredential:
 
 
 def import_sdk() -> None:
-    """Import the SDK's client now instead of at the first operation on a VM."""
+    """Import the SDK's client now instead of at the first change."""
     import_module("azure.mgmt.compute.aio")

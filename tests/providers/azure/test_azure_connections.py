@@ -19,7 +19,8 @@ from providers.azure.provider import AzureProvider
 from providers.base import SingleDelete
 from providers.errors import OutcomeUnknown, ProviderError, Transient
 from tests.harness.fakes.fake_arm import FakeClock
-from tests.providers.region_setup import REF, a_request, run
+from tests.providers.azure.arm_documents import a_scale_set
+from tests.providers.region_setup import REF, ZONAL, a_request, run
 
 T = TypeVar("T")
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
@@ -106,6 +107,15 @@ def test_broken_connections_raise_errors(
     else:
         with pytest.raises(mutation):
             call_provider(server, lambda provider: provider.delete(REF, ["web-000001"]))
+    assert len(server.requests) == 1
+
+
+def test_retry_after_may_be_a_date() -> None:
+    """The body of an accepted change is read even if its Retry-After is a date, so no second request is needed."""
+    body = json.dumps(a_scale_set()).encode()
+    head = b"HTTP/1.1 201 Created\r\nRetry-After: Sat, 21 Nov 2026 12:00:10 GMT\r\n"
+    server = RawServer(head + b"Content-Length: %d\r\n\r\n" % len(body) + body)
+    call_provider(server, lambda provider: provider.put_group(REF, ZONAL, etag=None))
     assert len(server.requests) == 1
 
 

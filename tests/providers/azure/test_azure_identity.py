@@ -172,10 +172,15 @@ def add_date(answer: Responder, date: str) -> Responder:
 
 
 def test_token_is_requested_once() -> None:
-    """Concurrent requests share one token for ARM."""
+    """Concurrent reads and the changes after them share one token for ARM."""
     credential = RecordingCredential()
     provider, transport = connect(credential)
-    run(provider.observe(REF))
+
+    async def observe_and_delete() -> None:
+        await provider.observe(REF)
+        await provider.delete(REF, ["web-000001"])
+
+    run(observe_and_delete())
     assert {sent.headers["Authorization"] for sent in transport.sent} == {"Bearer secret-token"}
     assert credential.scopes == [("https://management.azure.com/.default",)]
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import subprocess
-import sys
 from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING
@@ -20,7 +18,6 @@ from providers.azure.http.rate_limits import Rates
 from providers.simulated.region import SimulatedRegion
 from tests.harness.builders import a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
-from tests.harness.source_files import ROOT
 from tests.harness.virtual_time import LoopClock, run_in_time_of
 from tests.providers.region_setup import START
 
@@ -160,22 +157,3 @@ def test_closing_cancels_the_early_read() -> None:
         return len(asyncio.all_tasks())
 
     assert run_in_time_of(azure.cloud.region.clock, observe_and_close()) == 1
-
-
-_CREATION = """
-import asyncio, sys
-from controller.engine.reconcile.reconciler import reconcile_once
-from tests.harness.builders import a_fleet
-from tests.harness.fakes.emulated_azure import EmulatedCloud
-cloud = EmulatedCloud()
-(report,) = asyncio.run(reconcile_once([a_fleet()], cloud.provider, cloud.region.clock))
-print(report.outcomes[-1].verb, "azure.mgmt.compute" in sys.modules)
-"""
-
-
-@pytest.mark.slow(seconds=1.5)
-def test_scaling_needs_no_compute_sdk() -> None:
-    """A pass that creates a scale set and VMs does not import the SDK for Compute."""
-    command = [sys.executable, "-c", _CREATION]
-    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603 -- this Python
-    assert ran.stdout == "create False\n"

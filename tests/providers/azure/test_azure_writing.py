@@ -7,15 +7,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from azure.core import MatchConditions
 
-from providers.azure.documents.request_bodies import set_body, set_change, vm_body
-from providers.azure.http.pipeline import Connection, ConnectionOptions, Endpoint
-from providers.azure.http.rate_limits import Rates
 from providers.azure.provider import AzureProvider
 from providers.base import Priority, SingleDelete, TagChange
 from providers.errors import Conflict, NotFound, OutcomeUnknown, Rejected, Transient
-from tests.harness.fakes.fake_arm import ARM, AzureSetup, Reply, SentRequest, an_error, azure_setup
+from tests.harness.fakes.fake_arm import AzureSetup, Reply, SentRequest, an_error, azure_setup
 from tests.providers.azure.arm_documents import a_scale_set, a_vm, arm_with, not_found
 from tests.providers.region_setup import REF, ZONAL, a_request, a_spot_request, run
 
@@ -106,10 +102,11 @@ def test_new_scale_set_has_no_profile() -> None:
     assert (group.etag, group.zones) == ('"7"', ("1", "2", "3"))
 
 
-def test_scale_set_changes_need_an_etag() -> None:
-    """An existing scale set is changed by a PATCH of tags and zones, with the etag that was read."""
+@pytest.mark.parametrize("etag", ['"7"', "7"])
+def test_scale_set_changes_need_an_etag(etag: str) -> None:
+    """An existing scale set is changed by a PATCH of tags and zones, with the etag that was read, in quotes."""
     setup = azure_setup(arm_with())
-    run(setup.provider.put_group(REF, ZONAL, etag='"7"'))
+    run(setup.provider.put_group(REF, ZONAL, etag=etag))
     sent = sent_change(setup)
     assert (sent.method, sent.headers["If-Match"]) == ("PATCH", '"7"')
     assert sent.body == {"tags": {}, "zones": ["1", "2", "3"]}
@@ -260,39 +257,10 @@ def test_read_only_provider_changes_nothing() -> None:
     assert setup.request_lines == []
 
 
-@pytest.mark.slow(seconds=0.5)
-def test_scaling_requests_are_those_of_the_sdk() -> None:
-    """The requests that are built without the SDK's client equal its own, also for names that need quoting."""
-    ref, vm = replace(REF, resource_group="Größe (1)"), a_request(name="a#b?c")
+def test_names_are_quoted() -> None:
+    """Characters of a name that have a meaning in URLs cannot lead a deletion to another resource."""
     setup = azure_setup(arm_with())
-    options = ConnectionOptions(Rates(setup.clock), setup.clock, correlation="c-1")
-    connection = Connection(Endpoint(ARM), options, lambda _endpoint: setup.transport)
-    sdk: Any = connection.compute(ref.subscription)
-    sets, vms, group = sdk.virtual_machine_scale_sets, sdk.virtual_machines, ref.resource_group
-    call = {"polling": False, "api_version": "2024-07-01"}
-    new = call | {"match_condition": MatchConditions.IfMissing}
-    same = call | {"match_condition": MatchConditions.IfNotModified, "etag": "7"}
-    gently = call | {"force_deletion": False}
-
-    async def send_both() -> None:
-        await setup.provider.put_group(ref, ZONAL, etag=None)
-        await sets.begin_create_or_update(group, ref.name, set_body(ref, ZONAL), **new)
-        await setup.provider.put_group(ref, ZONAL, etag="7")
-        await sets.begin_update(group, ref.name, set_change(ZONAL), **same)
-        await setup.provider.create(ref, vm)
-        await vms.begin_create_or_update(group, vm.name, vm_body(ref, vm), **new)
-        await setup.provider.delete(ref, [vm.name])
-        await sets.begin_delete_instances(group, ref.name, {"instanceIds": [vm.name]}, **gently)
-        await setup.provider.operate(ref, vm.name, SingleDelete())
-        await vms.begin_delete(group, vm.name, **gently)
-        await setup.provider.delete_group(ref)
-        await sets.begin_delete(group, ref.name, **gently)
-
-    run(send_both())
-    sent = [
-        replace(one, headers={**one.headers, "x-ms-client-request-id": ""})
-        for one in setup.transport.sent
-        if one.method != "GET"
-    ]
-    assert len(sent) == 12
-    assert sent[::2] == sent[1::2]
+    run(setup.provider.operate(replace(REF, resource_group="Größe (1)"), "a#b?c", SingleDelete()))
+    path = sent_change(setup).path
+    assert "/resourceGroups/Gr%C3%B6%C3%9Fe%20%281%29/" in path
+    assert path.endswith("/virtualMachines/a%23b%3Fc")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from providers.azure.documents.views import Vm, VmPage, decode
@@ -44,9 +44,9 @@ async def _incomplete_list(self: Reader, query: dict[str, str]) -> tuple[Vm, ...
 _SEND = Writer._send
 
 
-async def _send_again(self: Writer, call: Awaitable[object], hook: Any) -> Answer:
+async def _send_again(self: Writer, *arguments: Any, **options: Any) -> Answer:
     try:
-        return await _SEND(self, call, hook)
+        return await _SEND(self, *arguments, **options)
     except OutcomeUnknown:
         await self.delete_one("none")
         raise
