@@ -25,6 +25,7 @@ from providers.azure.resources import (
 )
 from providers.azure.slot_resources import SlotResources
 from providers.azure.summary.group_lists import GroupLists
+from providers.azure.summary.resource_graph import summarize
 from providers.azure.summary.scale_set_lists import ScaleSetLists
 from providers.azure.summary.shared_reads import SharedReads
 from providers.azure.writing import Writer
@@ -168,8 +169,6 @@ class AzureProvider(AzureCompanions):
 
     async def summarize(self, subscriptions: Sequence[str]) -> Mapping[str, VmSummary]:
         """Count the VMs of all scale sets with Resource Graph."""
-        from providers.azure.summary.resource_graph import summarize
-
         return await summarize(self._connection(), subscriptions)
 
     def vm_states(self, subscription: str, location: str) -> AsyncIterator[Mapping[str, VmState]]:

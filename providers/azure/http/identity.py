@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from azure.core import AzureClouds
 from azure.core.exceptions import AzureError, ClientAuthenticationError, ServiceRequestError
+from azure.identity import aio
 from azure.mgmt.core.tools import get_arm_endpoints
 
 from providers.azure.http.certificate import CertificateFileCredential
@@ -169,8 +170,6 @@ def _by_variables(environment: Mapping[str, str]) -> str:
 
 
 def _create(kind: str, environment: Mapping[str, str], cloud: Cloud) -> AsyncTokenCredential:
-    from azure.identity import aio
-
     tenant, client = environment.get("AZURE_TENANT_ID", ""), environment.get("AZURE_CLIENT_ID")
     if kind == MANAGED:
         return aio.ManagedIdentityCredential(client_id=client or None, **SDK_OPTIONS)
@@ -191,8 +190,6 @@ def _create(kind: str, environment: Mapping[str, str], cloud: Cloud) -> AsyncTok
 def _client(
     tenant: str, client: str, environment: Mapping[str, str], cloud: Cloud
 ) -> AsyncTokenCredential:
-    from azure.identity import aio
-
     secret = environment.get(_SECRET)
     if secret:
         return aio.ClientSecretCredential(

@@ -17,6 +17,7 @@ from azure.core import AsyncPipelineClient, AzureClouds
 from azure.core.credentials import AccessToken
 from azure.core.pipeline import policies
 from azure.core.rest import HttpRequest
+from azure.mgmt.core.policies import AsyncARMChallengeAuthenticationPolicy
 
 from providers import clock_skew
 from providers.azure.http.errors import error_of
@@ -245,8 +246,6 @@ class Connection:
     def _authentication(self) -> object:
         if self._endpoint.credential is None:
             return EmulatorToken()
-        from azure.mgmt.core.policies import AsyncARMChallengeAuthenticationPolicy
-
         return AsyncARMChallengeAuthenticationPolicy(self._credential, *self._endpoint.scopes)
 
 

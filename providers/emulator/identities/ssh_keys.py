@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
+
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
 from providers.emulator.rules.resources import invalid
@@ -34,9 +37,6 @@ def _key(_emulator: Emulator, change: Change) -> Mapping[str, object]:
 
 def generate(emulator: Emulator, request: Request) -> Reply:
     """Create a key pair. Only the public key is stored."""
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
-
     document = existing(KEYS, emulator, request)
     key_id = str(document["id"])
     locks.check_write(emulator.world.locks(), key_id)

@@ -18,6 +18,7 @@ from providers.emulator.server import ScaledClock, Server
 from providers.emulator.services import make_emulator
 from providers.emulator.testing import waiting
 from providers.emulator.testing.credentials import AsyncCredential, Credential
+from providers.simulated import scenario_file
 from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
 
@@ -160,9 +161,6 @@ async def _stop(runner: web.AppRunner) -> None:
 def _scenario(given: str | Path | Mapping[str, object] | None) -> Scenario:
     if given is None:
         return Scenario()
-    # The import takes a tenth of a second.
-    from providers.simulated import scenario_file
-
     if not isinstance(given, Mapping):
         return scenario_file.read_scenario(Path(given))
     document = {
