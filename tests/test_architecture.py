@@ -161,7 +161,11 @@ OUTSIDE = {
     ),
     "azure": ("providers.azure",),
     "click": ("controller.cli",),
-    "cryptography": ("providers.emulator", "controller.engine.notices.attestation"),
+    "cryptography": (
+        "providers.emulator",
+        "controller.engine.ahead.certificate_files",
+        "controller.engine.notices.attestation",
+    ),
     "jinja2": ("controller.web.pages",),
     "jmespath": ("controller.cli.options.query",),
     "msgspec": ("providers.azure", "providers.simulated.vm_reader", "controller.formats.text"),

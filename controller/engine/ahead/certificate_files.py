@@ -1,19 +1,16 @@
-"""Reads when the certificates in a PEM file expire. Nothing is verified, so the date is all that is decoded."""
+"""Reads when the certificates in a PEM file expire. Nothing is verified."""
 
 from __future__ import annotations
 
-import base64
-import re
-from datetime import date
+import warnings
 from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
+from cryptography import x509
+from cryptography.utils import CryptographyDeprecationWarning
 
-_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----")
-_VERSION, _UTC_TIME, _LONG_FORM = 0xA0, 0x17, 0x80
-"""Tags of DER, and the bit of a length that has several bytes."""
+if TYPE_CHECKING:
+    from datetime import date
+    from pathlib import Path
 
 
 def expiry(path: Path, *, is_bundle: bool = False) -> date | None:
@@ -22,31 +19,13 @@ def expiry(path: Path, *, is_bundle: bool = False) -> date | None:
     ``is_bundle``: the file has several CAs, and the one that lasts longest counts, because it may succeed the others.
     """
     try:
-        found = _PEM.findall(path.read_bytes())
-        days = [_not_after(base64.b64decode(one)) for one in (found if is_bundle else found[:1])]
-    except (OSError, ValueError, IndexError):
+        pem = path.read_bytes()
+        # The library warns of CAs with the serial number 0, which common bundles contain.
+        with warnings.catch_warnings(action="ignore", category=CryptographyDeprecationWarning):
+            if is_bundle:
+                certificates = x509.load_pem_x509_certificates(pem)
+            else:
+                certificates = [x509.load_pem_x509_certificate(pem)]
+        return max(certificate.not_valid_after_utc for certificate in certificates).date()
+    except (OSError, ValueError, x509.InvalidVersion):
         return None
-    return max(days, default=None)
-
-
-def _not_after(der: bytes) -> date:
-    """RFC 5280, section 4.1: the validity follows the serial number, the algorithm and the issuer."""
-    ((_, certificate),) = _elements(der)
-    (_, signed), *_ = _elements(certificate)
-    validity = [content for tag, content in _elements(signed) if tag != _VERSION][3]
-    _, (tag, time) = _elements(validity)
-    text = time.decode()
-    if tag == _UTC_TIME:
-        text = ("19" if text >= "50" else "20") + text
-    return date.fromisoformat(text[:8])
-
-
-def _elements(der: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield the tag and the content of each element."""
-    while der:
-        tag, length, start = der[0], der[1], 2
-        if length & _LONG_FORM:
-            start += length - _LONG_FORM
-            length = int.from_bytes(der[2:start])
-        yield tag, der[start : start + length]
-        der = der[start + length :]
