@@ -66,7 +66,7 @@ BELOW: dict[str, set[str]] = {
         ENCODINGS,
         *FACTS,
     },
-    "controller.sources": {"controller.spec", ENCODINGS, "providers.limits"},
+    "controller.sources": {"controller.spec", ENCODINGS, PRIVATE, "providers.limits"},
     "controller.core": {
         "providers.catalog",
         "providers.early_warnings",
@@ -82,6 +82,7 @@ BELOW: dict[str, set[str]] = {
         LIMITS,
     },
     "controller.formats": {
+        PRIVATE,
         "providers.companions",
         "controller.core",
         "controller.spec",
@@ -107,6 +108,7 @@ BELOW: dict[str, set[str]] = {
         "controller.spec",
         "controller.core",
         ENCODINGS,
+        PRIVATE,
         *CONTRACT,
         *FACTS,
     },

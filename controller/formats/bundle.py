@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.formats.redact import redact
 from controller.formats.text import json_text
+from providers.private_files import FILE_MODE, Sync, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -34,9 +35,8 @@ def bundle_files(documents: Mapping[str, Document], about: Document) -> dict[str
 
 def write_zip(path: Path, files: Mapping[str, bytes]) -> None:
     """Write a bundle as a zip file atomically. Raises OSError."""
-    draft = path.with_name(f"{path.name}.part")
-    _write(draft, zip_content(files))
-    draft.replace(path)
+    temporary = path.with_name(f"{path.name}.part")
+    replace_file(path, zip_content(files), temporary=temporary, sync=Sync.NOTHING, opener=_open)
 
 
 def zip_content(files: Mapping[str, bytes]) -> bytes:
@@ -57,14 +57,13 @@ def write_directory(path: Path, files: Mapping[str, bytes]) -> None:
     for name, text in files.items():
         file = path / name
         file.parent.mkdir(parents=True, exist_ok=True)
-        _write(file, text)
+        with os.fdopen(_open(file, os.O_WRONLY | os.O_TRUNC), "wb") as stream:
+            stream.write(text)
 
 
-def _write(path: Path, content: bytes) -> None:
-    """Write a file that only its owner can read."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(content)
+def _open(path: Path, flags: int) -> int:
+    """Open a file that only its creator can read. Unlike state, root does not give it to the owner of the directory."""
+    return os.open(path, flags | os.O_CREAT, FILE_MODE)
 
 
 def _text(document: Document) -> bytes:

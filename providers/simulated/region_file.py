@@ -7,7 +7,6 @@ A file that cannot be read is reported and never changed.
 
 from __future__ import annotations
 
-import fcntl
 import gc
 import json
 import os
@@ -21,7 +20,13 @@ from pydantic_core import from_json
 
 from providers.documents import without_gc
 from providers.encodings import MAX_DOCUMENT_BYTES, read_limited
-from providers.private_files import make_private_directory, open_lock, write_private
+from providers.private_files import (
+    Sync,
+    lock_file,
+    make_private_directory,
+    open_lock,
+    replace_file,
+)
 from providers.simulated.model.clock import VirtualClock
 from providers.simulated.model.rng import SeededRng
 from providers.simulated.model.saved_state import (
@@ -216,7 +221,7 @@ def open_region(
         remedy = "use a writable directory with --state"
         raise RegionFileError(error.strerror or "not writable", lock, remedy) from error
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        lock_file(descriptor)
     except OSError as error:
         holder = _named(descriptor)
         os.close(descriptor)
@@ -306,9 +311,8 @@ class RegionFile:
 
     def _replace(self, region: SimulatedRegion) -> None:
         text = self._encoder.encode(region)
-        fresh = self.path.with_name(f"{self.path.name}.new")
-        write_private(fresh, text)
-        fresh.replace(self.path)
+        temporary = self.path.with_name(f"{self.path.name}.new")
+        replace_file(self.path, text.encode(), temporary=temporary, sync=Sync.CONTENT)
         self._track(region, text)
 
     def _append(self, line: str) -> None:

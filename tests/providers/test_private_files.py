@@ -6,7 +6,17 @@ import os
 import subprocess
 from typing import TYPE_CHECKING
 
-from providers.private_files import make_private_directory, open_lock, open_private, write_private
+import pytest
+
+from providers.private_files import (
+    Sync,
+    lock_file,
+    make_private_directory,
+    open_lock,
+    open_private,
+    replace_file,
+    write_private,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -72,3 +82,42 @@ def test_files_belong_to_the_service(tmp_path: Path) -> None:
     os.close(open_private(directory / "audit.jsonl", os.O_WRONLY))
     owners = {file.stat().st_uid for file in directory.iterdir()}
     assert owners == {directory.stat().st_uid}
+
+
+@pytest.mark.parametrize("sync", Sync)
+def test_replaced_file_is_private(tmp_path: Path, sync: Sync) -> None:
+    """A replaced file has the new content and no permissions for others, and the temporary file is gone."""
+    path = tmp_path / "state"
+    path.write_bytes(b"old and longer")
+    replace_file(path, b"new", temporary=tmp_path / "state.new", sync=sync)
+    assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"new", 0o600)
+    assert list(tmp_path.iterdir()) == [path]
+
+
+@pytest.mark.parametrize("clean_up", [False, True])
+def test_failed_check_keeps_the_file(tmp_path: Path, *, clean_up: bool) -> None:
+    """After a failed check the file is unchanged, and the temporary file is deleted only on request."""
+    path, temporary = tmp_path / "state", tmp_path / "state.new"
+    path.write_bytes(b"old")
+
+    def refuse() -> None:
+        raise PermissionError
+
+    with pytest.raises(PermissionError):
+        replace_file(
+            path, b"new", temporary=temporary, sync=Sync.CONTENT, check=refuse, clean_up=clean_up
+        )
+    assert (path.read_bytes(), temporary.exists()) == (b"old", not clean_up)
+
+
+def test_only_shared_locks_coexist(tmp_path: Path) -> None:
+    """A file can have two shared locks, and an exclusive one only when the other holder has closed it."""
+    path = tmp_path / "daemon.lock"
+    path.touch()
+    with path.open("rb") as second:
+        with path.open("rb") as first:
+            lock_file(first.fileno(), shared=True)
+            lock_file(second.fileno(), shared=True)
+            with pytest.raises(BlockingIOError):
+                lock_file(second.fileno())
+        lock_file(second.fileno(), wait_seconds=None)

@@ -20,6 +20,7 @@ from controller.formats.redact import redact
 from controller.formats.text import json_text
 from controller.sources.files.spec_files import STANDARD_INPUT
 from providers.encodings import MAX_DOCUMENT_BYTES, NotTextError, decode_text, read_limited
+from providers.private_files import Sync, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -64,15 +65,21 @@ def _replace(file: Path, text: str) -> None:
     if is_special or not os.access(target.parent, os.W_OK):
         file.write_text(text, encoding="utf-8")
         return
-    fresh = target.with_name(f"{target.name}.new")
-    try:
+
+    def open_with_mode_of_target(temporary: Path, flags: int) -> int:
         if target.exists():
-            fresh.touch()
-            fresh.chmod(target.stat().st_mode)
-        fresh.write_text(text, encoding="utf-8")
-        fresh.replace(target)
-    finally:
-        fresh.unlink(missing_ok=True)
+            temporary.touch()
+            temporary.chmod(target.stat().st_mode)
+        return os.open(temporary, flags | os.O_CREAT, 0o666)
+
+    replace_file(
+        target,
+        text.encode(),
+        temporary=target.with_name(f"{target.name}.new"),
+        sync=Sync.NOTHING,
+        opener=open_with_mode_of_target,
+        clean_up=True,
+    )
 
 
 async def apply_saved(

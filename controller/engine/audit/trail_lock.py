@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
-import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from controller.engine.audit.trail_files import companion_file
-from providers.private_files import open_lock
+from providers.private_files import lock_file, open_lock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,8 +16,6 @@ if TYPE_CHECKING:
 LOCK_TIMEOUT_SECONDS = 10.0
 """Records are written in milliseconds, so a longer wait means that the other process is stopped or of version 0.1."""
 
-_PAUSE_SECONDS = 0.01
-
 
 @contextmanager
 def locked(path: Path, timeout_seconds: float) -> Iterator[None]:
@@ -27,15 +23,7 @@ def locked(path: Path, timeout_seconds: float) -> Iterator[None]:
     path.parent.mkdir(parents=True, exist_ok=True)
     descriptor = open_lock(companion_file(path, "lock"))
     try:
-        for _ in range(int(timeout_seconds / _PAUSE_SECONDS)):
-            try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                threading.Event().wait(_PAUSE_SECONDS)
-            else:
-                break
-        else:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        lock_file(descriptor, wait_seconds=timeout_seconds)
         yield
     finally:
         os.close(descriptor)

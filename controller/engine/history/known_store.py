@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 from dataclasses import fields, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -18,7 +17,7 @@ from controller.core.report.events import Event, EventReason
 from controller.engine.audit.trail_files import companion_file
 from controller.formats.redact import redact_text
 from controller.formats.text import time_text
-from providers.private_files import make_private_directory, open_private
+from providers.private_files import Sync, make_private_directory, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,10 +53,8 @@ class KnownStore:
         """Replace the file of a scale set in one step. Raises ``OSError``."""
         make_private_directory(self._directory, ignored_by_git=False)
         path = self._path(key)
-        draft = path.with_suffix(".new")
-        with os.fdopen(open_private(draft, os.O_WRONLY | os.O_TRUNC), "w") as file:
-            file.write(json.dumps({"scaleSet": key, **_document(known)}, default=time_text))
-        draft.replace(path)
+        text = json.dumps({"scaleSet": key, **_document(known)}, default=time_text)
+        replace_file(path, text.encode(), temporary=path.with_suffix(".new"), sync=Sync.NOTHING)
 
     def _path(self, key: str) -> Path:
         digest = hashlib.sha256(key.encode(errors="replace")).hexdigest()[:16]

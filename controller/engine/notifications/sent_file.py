@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.notify.alerts import Kind
 from controller.core.notify.due import Sent
-from providers.private_files import write_private
+from providers.private_files import Sync, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,9 +44,8 @@ def format_sent(sent: Mapping[str, Records]) -> str:
 
 def write_sent(path: Path, sent: Mapping[str, Records]) -> None:
     """Replace the file in one step. Raises OSError."""
-    draft = path.with_name(f"{path.name}.new")
-    write_private(draft, format_sent(sent))
-    draft.replace(path)
+    temporary = path.with_name(f"{path.name}.new")
+    replace_file(path, format_sent(sent).encode(), temporary=temporary, sync=Sync.CONTENT)
 
 
 def _entry(one: Sent) -> dict[str, object]:

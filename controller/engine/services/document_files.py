@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from providers.errors import Transient
-from providers.private_files import make_private_directory, write_private
+from providers.private_files import Sync, make_private_directory, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -39,16 +39,9 @@ class DocumentFiles:
         with self._errors("write", name):
             make_private_directory(self.directory)
             make_private_directory(path.parent)
-            try:
-                write_private(temporary, content.decode())
-                temporary.replace(path)
-            finally:
-                temporary.unlink(missing_ok=True)
-            descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
+            replace_file(
+                path, content, temporary=temporary, sync=Sync.CONTENT_AND_NAME, clean_up=True
+            )
 
     async def delete_document(self, name: str) -> None:
         """Delete the file if it exists."""

@@ -7,7 +7,6 @@ the file has been deleted, another process can create and lock a new one.
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import json
 import os
@@ -16,7 +15,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from providers.leases import Holder
-from providers.private_files import make_private_directory, open_lock
+from providers.private_files import lock_file, make_private_directory, open_lock
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -90,7 +89,7 @@ class HostLocks:
                 "this fleet; use a writable state directory"
             )
         try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(descriptor)
         except BlockingIOError:
             holder = read_holder(descriptor)
             os.close(descriptor)

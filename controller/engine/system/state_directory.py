@@ -6,7 +6,6 @@ be written.
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 from contextlib import contextmanager, suppress
@@ -15,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from controller.engine.system.file_locks import read_holder, write_holder
 from controller.engine.system.host import HOST
-from providers.private_files import make_private_directory, open_lock
+from providers.private_files import lock_file, make_private_directory, open_lock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -80,7 +79,7 @@ def locked_directory(
         ) from error
     try:
         try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(descriptor)
         except BlockingIOError as error:
             raise StateDirectoryHeldError(
                 f"{path} is in use by {read_holder(descriptor)}; stop that process, or use --state-dir to name "
@@ -127,7 +126,7 @@ def running_daemon(path: Path, *, only_plain: bool = False) -> tuple[str, ...] |
     try:
         with (path / LOCK).open("rb") as stream:
             try:
-                fcntl.flock(stream, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                lock_file(stream.fileno(), shared=True)
             except BlockingIOError:
                 return tuple(map(str, json.loads(json.load(stream).get(name, "[]"))))
     except (OSError, ValueError, AttributeError, TypeError):

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import difflib
-import fcntl
 import os
 import shutil
 import stat
-import tempfile
+import uuid
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -22,6 +21,7 @@ from controller.spec.yaml.secrets import MASK, SpecLines
 from controller.spec.yaml.source import SourceFile
 from controller.spec.yaml.text import MAX_BYTES, split_lines
 from providers.encodings import decode_text, read_limited
+from providers.private_files import FILE_MODE, Sync, lock_file, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -143,7 +143,7 @@ def write_edit(edit: SpecEdit) -> None:
         try:
             # Two commands must not overwrite each other's edit. Not all file systems have locks.
             with suppress(OSError):
-                fcntl.flock(directory, fcntl.LOCK_EX)
+                lock_file(directory, wait_seconds=None)
             _replace(real, edit)
             with suppress(OSError):
                 os.fsync(directory)
@@ -154,24 +154,34 @@ def write_edit(edit: SpecEdit) -> None:
 
 
 def _replace(real: Path, edit: SpecEdit) -> None:
-    # Sources ignore names that start with a dot.
-    descriptor, name = tempfile.mkstemp(prefix=".evenkeel-", suffix=".tmp", dir=real.parent)
-    try:
-        with os.fdopen(descriptor, "wb") as stream:
-            _copy_permissions(real, name)
-            stream.write(edit.after)
-            stream.flush()
-            os.fsync(descriptor)
+    def create(temporary: Path, flags: int) -> int:
+        descriptor = os.open(temporary, flags | os.O_CREAT | os.O_EXCL, FILE_MODE)
+        try:
+            _copy_permissions(real, temporary)
+        except OSError:
+            os.close(descriptor)
+            raise
+        return descriptor
+
+    def check_unchanged() -> None:
         if (real.read_bytes() if real.exists() else None) != edit.before:
             raise EditError(
                 f"{edit.file} was not edited: it has changed since it was read", "try again"
             )
-        Path(name).replace(real)
-    finally:
-        Path(name).unlink(missing_ok=True)
+
+    replace_file(
+        real,
+        edit.after,
+        # Sources ignore names that start with a dot.
+        temporary=real.with_name(f".evenkeel-{uuid.uuid4().hex}.tmp"),
+        sync=Sync.CONTENT,
+        opener=create,
+        check=check_unchanged,
+        clean_up=True,
+    )
 
 
-def _copy_permissions(real: Path, temporary: str) -> None:
+def _copy_permissions(real: Path, temporary: Path) -> None:
     """Give the new file the owner and permissions of the old one, or else let all read it who can read its directory."""
     exists = real.exists()
     status = (real if exists else real.parent).stat()
@@ -182,7 +192,7 @@ def _copy_permissions(real: Path, temporary: str) -> None:
     if exists:
         shutil.copystat(real, temporary)
     else:
-        Path(temporary).chmod(stat.S_IMODE(status.st_mode) & 0o644 | 0o600)
+        temporary.chmod(stat.S_IMODE(status.st_mode) & 0o644 | 0o600)
 
 
 def _diff_lines(edit: SpecEdit) -> Iterator[str]:
