@@ -24,7 +24,7 @@ from controller.spec.compile import compile_specs
 from controller.spec.values import Action
 from controller.spec.yaml.source import SourceFile
 from providers import operations
-from providers.base import LockLevel, ScaleSetRequest
+from providers.base import LockLevel, ScaleSetRequest, TrafficChange
 from providers.middleware import Call, Middleware
 from providers.simulated.model.lifecycle import Phase
 from providers.simulated.provider import SimulatedProvider
@@ -159,7 +159,7 @@ class _Checked(Middleware):
 def _kinds(change: Change) -> Iterator[tuple[str, str]]:
     request = change.request
     for name in change.names if change.call is not Call.SWEEP else ():
-        if isinstance(request, operations.TrafficChange):
+        if isinstance(request, TrafficChange):
             yield name, "drain" if name in request.stop else "restore"
         elif change.call is Call.OPERATE:
             yield name, _KINDS.get(type(request), str(request))
