@@ -1,11 +1,8 @@
-# Targets for development; `make help` lists them.
+# Targets for development. `make help` lists the everyday ones, tests/harness/README.md the others.
 # Packages are installed into .venv from hash-locked requirements. Only python3, make and git have to be present.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
-ifndef PYTHON
-PYTHON := python3
-DEVELOPMENT_PYTHON = $$(tests/harness/newest_python.sh "$(abspath .python)")
-endif
+PYTHON ?= python3
 VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
@@ -28,22 +25,21 @@ DAYS ?= 365
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test oldest thorough check fast lint types format schema golden simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale lock clean fuzz mutants
+.PHONY: help demo test oldest thorough check fast lint types format schema golden simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
 
-help: ## list the targets
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help: ## list the everyday targets
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@echo "Other targets: tests/harness/README.md"
 
 $(RUNTIME_STAMP): requirements.lock pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 	  || { echo "evenkeel needs Python 3.11 or newer; try: make PYTHON=python3.12" >&2; exit 1; }
-	@test -x $(BIN)/python || "$(or $(VENV_PYTHON),$(PYTHON))" -m venv $(VENV)
+	@test -x $(BIN)/python || "$(PYTHON)" -m venv $(VENV)
 	@echo "installing evenkeel's packages into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $@
 
-# `make demo` downloads no Python. An environment that exists keeps its own.
-$(STAMP): VENV_PYTHON = $(DEVELOPMENT_PYTHON)
 $(STAMP): $(RUNTIME_STAMP) requirements-dev.lock
 	@echo "installing development tools into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements-dev.lock
@@ -52,112 +48,112 @@ $(STAMP): $(RUNTIME_STAMP) requirements-dev.lock
 demo: $(RUNTIME_STAMP) ## create and scale fleets in a simulated region; needs no Azure account
 	@$(BIN)/evenkeel demo
 
-browser: ## install Chromium for the tests of the status page, if possible (Debian, as root)
+browser:
 	@command -v chromium-headless-shell chromium chromium-browser >/dev/null \
 	  || if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	       echo "installing chromium ..."; \
 	       apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium-headless-shell >/dev/null; \
 	     else echo "Chromium is not installed: the tests of the status page are skipped" >&2; fi
 
-prometheus: $(RUNTIME_STAMP) ## unpack Prometheus and promtool into .venv, for the tests of alerts and panels
+prometheus: $(RUNTIME_STAMP)
 	@command -v promtool >/dev/null || test -x $(VENV)/prometheus/usr/bin/promtool \
 	  || { command -v apt-get >/dev/null && cd $(VENV) && { test "$$(id -u)" != 0 || apt-get update -qq; } \
 	       && apt-get download -qq prometheus && dpkg -x prometheus_*.deb prometheus && rm prometheus_*.deb; } \
 	  || echo "Prometheus cannot be downloaded: the tests of alerts and panels are skipped" >&2
 
-etcd: $(RUNTIME_STAMP) ## unpack etcd into .venv, for the test of a quorum database
+etcd: $(RUNTIME_STAMP)
 	@command -v etcd >/dev/null || test -x $(VENV)/etcd/usr/bin/etcd \
 	  || { command -v apt-get >/dev/null && cd $(VENV) && { test "$$(id -u)" != 0 || apt-get update -qq; } \
 	       && apt-get download -qq etcd-server && dpkg -x etcd-server_*.deb etcd && rm etcd-server_*.deb; } \
 	  || echo "etcd cannot be downloaded: the test of a quorum database is skipped" >&2
 
 # Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
-test: $(STAMP) browser prometheus etcd ## run all tests (8 to 15 minutes on two cores)
+test: $(STAMP) browser prometheus etcd ## run all tests
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 
-oldest: ## run the fast tests, and those of the program's start and of released files, with python3 instead of 3.14
-	@$(MAKE) --no-print-directory PYTHON=$(PYTHON) VENV=$(OLDEST_VENV) $(OLDEST_VENV)/.installed
+oldest:
+	@$(MAKE) --no-print-directory PYTHON=python3.11 VENV=$(OLDEST_VENV) $(OLDEST_VENV)/.installed
 	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
 	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q -m slow $(BY_VERSION)
 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
-check: lint types fast ## check format, lint and types, and run the fast tests (40 to 90 seconds)
+check: lint types fast ## check format, lint and types, and run the fast tests
 
-lint: $(STAMP) ## check the format and lint all code
+lint: $(STAMP)
 	@$(BIN)/ruff format --check --quiet . || { echo "run: make format" >&2; exit 1; }
 	@$(BIN)/ruff check --quiet .
 
-types: $(STAMP) ## check the types of controller and providers
+types: $(STAMP)
 	@$(BIN)/mypy --no-error-summary
 
-fast: $(STAMP) ## run the fast tests
+fast: $(STAMP)
 	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
 
 format: $(STAMP) ## format the code and apply automatic lint fixes
 	@$(BIN)/ruff format --quiet .
 	@$(BIN)/ruff check --fix --quiet . || true
 
-schema: $(STAMP) ## write the JSON Schema of specs to specs/fleet.schema.json
+schema: $(STAMP)
 	@$(BIN)/evenkeel schema > specs/fleet.schema.json
 
 golden: $(STAMP) ## update golden files and generated pages; check the diff before you commit
 	@EVENKEEL_UPDATE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:xdist tests/harness/stories tests/cli tests/docs tests/harness/conformance
 
-clients: $(RUNTIME_STAMP) ## test the emulator with az, and with the JavaScript SDK and Terraform if npm and terraform are present
+clients: $(RUNTIME_STAMP)
 	@tests/harness/clients/az.sh
 	@tests/clients/az.sh --page
 	@if command -v npm >/dev/null; then tests/harness/clients/node.sh && tests/harness/clients/page.sh javascript; else echo "npm is not installed: the JavaScript SDK is skipped"; fi
 	@if command -v terraform >/dev/null; then tests/harness/clients/page.sh hcl; else echo "terraform is not installed: it is skipped"; fi
 
-oav: $(STAMP) ## validate the emulator's traffic with Microsoft's oav (needs npm and EVENKEEL_ARM_CORPUS)
+oav: $(STAMP)
 	@tests/harness/clients/oav.sh
 
-bicep: ## compile and lint the templates in deploy/azure; a warning fails (needs the program bicep)
+bicep:
 	@for file in deploy/azure/*.bicep; do \
 	  said=$$(bicep build --no-restore --stdout $$file 2>&1 >/dev/null) && test -z "$$said" || { echo "$$file: $$said" >&2; exit 1; }; \
 	done
 
-simulate: $(STAMP) ## run random simulations: SEEDS=1000 [FIRST=0] [AZURE=1] [LARGE=1] [LIFECYCLE=1] [TALLY=file]; minimizes and saves failures, unless BRIEF=1
+simulate: $(STAMP) ## run random simulations with faults: SEEDS=1000
 	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(LIFECYCLE),--lifecycle) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
 
-soak: $(STAMP) ## run one long simulation: DAYS=365
+soak: $(STAMP)
 	@$(BIN)/python -m tests.harness.simulation.soak --days $(DAYS)
 
-planted: $(STAMP) ## plant each known bug and check that at most 500 simulations find it
+planted: $(STAMP)
 	@$(BIN)/python -m tests.harness.simulation.planted
 
-crashpoints: $(STAMP) ## kill the controller at each crash point; PAIRS=1: at two of them; PART=1/8: a part
+crashpoints: $(STAMP)
 	@$(BIN)/python -m tests.harness.crashpoints.run $(if $(PAIRS),--pairs) $(if $(PART),--part $(PART))
 
-torture: $(STAMP) ## change watched spec sources 300 times (ten minutes)
+torture: $(STAMP)
 	@EVENKEEL_TORTURE=300 $(BIN)/python -m pytest -q -s -p no:xdist --timeout 1800 tests/sources/test_constant_writes.py
 
-leases: $(STAMP) ## test leases in Azurite with a process that is suspended for 90 seconds (needs npm; ten minutes)
+leases: $(STAMP)
 	@$(BIN)/python -m tests.engine.lease.long_stop
 
 wheel: $(RUNTIME_STAMP) ## build the wheel in dist/, for pipx or uv
 	@$(BIN)/python -m hatchling build --target wheel
 
-image: ## build the container image with docker or buildah; BASE=python:3.13-slim@sha256:... pins the base image
+image:
 	@if command -v docker >/dev/null && docker info >/dev/null 2>&1; then docker build $(if $(BASE),--build-arg BASE=$(BASE)) -t evenkeel .; \
 	else buildah bud --isolation chroot $(if $(BASE),--build-arg BASE=$(BASE)) -t evenkeel .; fi
 
 bench: $(STAMP) ## compare Evenkeel with az and the Azure SDKs, and measure CPU time and memory (ten minutes)
 	@$(BIN)/python -m benchmarks.run
 
-bench-clients: $(STAMP) ## only the comparison (install az and the JavaScript SDK with `make clients`)
+bench-clients: $(STAMP)
 	@$(BIN)/python -m benchmarks.run --only clients
 
-bench-scale: $(STAMP) ## measure a daemon with 1,000 fleets (15 minutes); FLEETS=50 MEMBERS=10: smaller; ONLY=process: one part; WRITE=1: update the docs
+bench-scale: $(STAMP)
 	@$(BIN)/python -m benchmarks.scale $(if $(FLEETS),--fleets $(FLEETS)) $(if $(MEMBERS),--members $(MEMBERS)) $(if $(ONLY),--only $(ONLY)) $(if $(WRITE),--write)
 
-daemon-proof: $(RUNTIME_STAMP) ## test the daemon in real time: reaction time, open pages, memory, 200 kills (an hour)
+daemon-proof: $(RUNTIME_STAMP)
 	@for proof in reaction pages kills soak; do $(BIN)/python -m benchmarks.daemon_proof $$proof; done
 
 # atheris has wheels only for Linux on x86-64, so it is not in a lock file and has its own environment.
-fuzz: ## fuzz the spec parser: RUNS=20000; guided by coverage if atheris can be installed
+fuzz:
 	@test -x $(FUZZ_VENV)/bin/python || { echo "installing evenkeel's packages and atheris into $(FUZZ_VENV) ..." \
 	  && $(PYTHON) -m venv $(FUZZ_VENV) \
 	  && $(FUZZ_VENV)/bin/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock \
@@ -165,7 +161,7 @@ fuzz: ## fuzz the spec parser: RUNS=20000; guided by coverage if atheris can be 
 	       || echo "atheris is not available for this machine: fuzzing without coverage guidance" >&2; }; }
 	@$(FUZZ_VENV)/bin/python -m tests.harness.fuzz.run --runs $(RUNS)
 
-mutants: ## run mutation tests of the core: MODULES="guard limits" (a minute for a few modules)
+mutants:
 	@test -x $(MUTANTS_VENV)/bin/mutmut || { echo "installing evenkeel's packages, its tools and mutmut into $(MUTANTS_VENV) ..." \
 	  && $(PYTHON) -m venv $(MUTANTS_VENV) \
 	  && $(MUTANTS_VENV)/bin/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes \
@@ -173,10 +169,10 @@ mutants: ## run mutation tests of the core: MODULES="guard limits" (a minute for
 	@PATH="$(abspath $(MUTANTS_VENV))/bin:$$PATH" python -m tests.harness.mutation.forking $(MODULES)
 	@$(MUTANTS_VENV)/bin/python -m tests.harness.mutation.tally
 
-lock: ## update the locked requirements (needs uv)
+lock:
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group build pyproject.toml -o requirements.lock
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group dev pyproject.toml -c requirements.lock -o requirements-dev.lock
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group mutants pyproject.toml -c requirements-dev.lock -o requirements-mutants.lock
 
 clean: ## delete environments and generated files
-	@rm -rf $(VENV) .python $(OLDEST_VENV) .venv-az $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist
+	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist
