@@ -57,7 +57,9 @@ class _AdvancingSelector(selectors.DefaultSelector):
         return []
 
 
-class _VirtualLoop(asyncio.SelectorEventLoop):
+class VirtualLoop(asyncio.SelectorEventLoop):
+    """An event loop whose time is that of ``clock``."""
+
     def __init__(self, clock: VirtualClock) -> None:
         super().__init__(_AdvancingSelector(clock))
         self._virtual = clock
@@ -76,5 +78,5 @@ class _VirtualLoop(asyncio.SelectorEventLoop):
 
 def run_in_time_of(clock: VirtualClock, work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in an event loop that uses this clock."""
-    with asyncio.Runner(loop_factory=lambda: _VirtualLoop(clock)) as runner:
+    with asyncio.Runner(loop_factory=lambda: VirtualLoop(clock)) as runner:
         return runner.run(work)

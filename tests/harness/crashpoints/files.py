@@ -144,13 +144,16 @@ class Disk:
             restore_files(self.directory, self.left)
             self.left = None
 
-    def _on_profile_event(self, _frame: FrameType, event: str, called: Any) -> None:
+    def _on_profile_event(self, frame: FrameType, event: str, called: Any) -> None:
         # Most reported calls are of Python functions; sort them out first.
         if event not in _EVENTS or called.__name__ not in _NAMES:
             return
         owner = called.__self__
         directory = owner.__name__ if isinstance(owner, ModuleType) else type(owner).__name__
         if (directory, called.__name__) not in _CALLS:
+            return
+        # Only the first run of a process imports modules, and all runs must have the same crash points.
+        if frame.f_globals.get("__name__", "").startswith("importlib"):
             return
         if event == "c_call":
             self._enter(called.__name__)

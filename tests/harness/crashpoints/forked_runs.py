@@ -1,7 +1,8 @@
-"""Run a story once, and fork a process at each crash point in which the crash happens.
+"""Run the crashes of a story in forked processes, so that the part before a crash is not repeated for each of them.
 
-The part before a crash is thus run only once for all crashes. The parent waits for the child, which runs to the end
-of the story and returns the result through a pipe. A second crash is forked from the first one.
+A first run finds the crashes. A second run forks shortly before each one, and waits for the child, which runs to the end
+of the story and returns the result through a pipe. A running event loop does not survive a fork. Both runs therefore
+pause their loop after each crash point, and the second forks in the last pause before the crash.
 """
 
 from __future__ import annotations
@@ -9,12 +10,14 @@ from __future__ import annotations
 import asyncio
 import os
 import pickle
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field, replace
 
-from tests.harness.crashpoints.points import Kind, Mode, Point
+from providers.simulated.model.clock import VirtualClock
+from tests.harness.crashpoints.points import CrashInjector, Kind, Mode, Point
 from tests.harness.crashpoints.stable_paths import StableDirectory
 from tests.harness.simulation.trace import Violation
+from tests.harness.virtual_time import VirtualLoop
 
 Crashes = tuple[tuple[int, Mode], ...]
 
@@ -41,69 +44,104 @@ class Outcome:
 class Branch:
     """A crash, with its number. ``equivalent`` are all crashes that leave the same state.
 
-    ``outcome`` is set if it was run; ``second`` are the second crashes that were found after it.
+    ``paused_after`` is that of its crash point. ``outcome`` is set if it was run;
+    ``second`` are the second crashes that were found after it.
     """
 
     number: int
     crashes: Crashes = ()
+    paused_after: int = 0
+    is_selected: bool = False
     equivalent: list[tuple[Kind, Mode]] = field(default_factory=list)
     outcome: Outcome | None = None
     second: tuple[Branch, ...] = ()
 
 
+def branches_of(
+    earlier: Crashes, possible: Iterable[tuple[Point, Mode]], selection: Selection
+) -> tuple[Branch, ...]:
+    """Group the crashes that are possible after the ``earlier`` ones by the state that they leave."""
+    by_state: dict[int, Branch] = {}
+    for point, mode in possible:
+        branch = by_state.setdefault(point.states[mode], Branch(len(by_state)))
+        branch.equivalent.append((point.kind, mode))
+        is_selected = selection(branch.number, point.kind, mode)
+        if not branch.crashes or (is_selected and not branch.is_selected):
+            branch.crashes = (*earlier, (point.number, mode))
+            branch.paused_after, branch.is_selected = point.paused_after, is_selected
+    return tuple(by_state.values())
+
+
+def run_with_pauses(
+    clock: VirtualClock,
+    injector: CrashInjector,
+    work: Coroutine[None, None, object],
+    in_pause: Callable[[], None] = lambda: None,
+) -> None:
+    """Run a coroutine in virtual time. Call ``in_pause`` first, and after each iteration of the loop with a crash point."""
+
+    async def run_and_stop() -> None:
+        try:
+            await work
+        finally:
+            loop.stop()
+
+    with asyncio.Runner(loop_factory=lambda: VirtualLoop(clock)) as runner:
+        loop = runner.get_loop()
+        task = loop.create_task(run_and_stop())
+        injector.pause = loop.stop
+        try:
+            while not task.done():
+                injector.paused_after = len(injector.points)
+                in_pause()
+                loop.run_forever()
+        finally:
+            injector.pause = None
+        task.result()
+
+
 @dataclass(slots=True)
 class ForkedRuns:
-    """The crashes of one run. ``crashes_left`` is the number of further crashes, one after the other.
+    """The forks of one run. ``waiting`` are the crashes that are still to be run.
 
-    ``selection`` chooses the first crash, ``later`` the second one.
+    ``after_move`` is called in each child when it has its own copy of the directory.
     """
 
     directory: StableDirectory
-    crashes_left: int
-    selection: Selection
-    later: Selection = lambda *_: True
-    crashes: Crashes = ()
-    found: dict[int, Branch] = field(default_factory=dict)
+    injector: CrashInjector
+    waiting: list[Branch]
+    after_move: Callable[[], None]
     _answer: int | None = None
 
-    @property
-    def wants_more(self) -> bool:
-        """Whether there are further crashes."""
-        return self.crashes_left > 0
-
-    def forks_at(self, point: Point, mode: Mode, state: int) -> bool:
-        """Fork if this crash is to be run. Return True in the child, where the crash happens."""
-        if not self.wants_more:
-            return False
-        branch = self.found.setdefault(state, Branch(len(self.found)))
-        branch.equivalent.append((point.kind, mode))
-        is_chosen = self.selection(branch.number, point.kind, mode)
-        if not branch.crashes or (is_chosen and branch.outcome is None):
-            branch.crashes = (*self.crashes, (point.number, mode))
-        return is_chosen and branch.outcome is None and self._fork(branch)
+    def fork_due(self) -> None:
+        """Run each crash that comes before the next pause. This also returns in each child, which continues the run."""
+        now = self.injector.paused_after
+        due = [branch for branch in self.waiting if branch.paused_after <= now]
+        self.waiting = [branch for branch in self.waiting if branch.paused_after > now]
+        for branch in due:
+            if self._fork(branch):
+                self.waiting, self.injector.crashes = [], dict(branch.crashes)
+                self.injector.pause = None
+                return
 
     def finish(self, outcome: Outcome) -> None:
         """In a forked process, send the result to the parent and exit."""
         if self._answer is None:
             return
         with os.fdopen(self._answer, "wb") as stream:
-            pickle.dump((replace(outcome, points=()), tuple(self.found.values())), stream)
+            pickle.dump(replace(outcome, points=()), stream)
         self.directory.remove()
         os._exit(0)
 
     def _fork(self, branch: Branch) -> bool:
-        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        """Fork, and return True in the child. The parent waits for it and stores its result."""
         answer, to = os.pipe()
         other = os.fork()
         if other == 0:
             os.close(answer)
-            # asyncio forgets the running loop in a forked process, and since Python 3.14 the running task too.
-            asyncio._set_running_loop(loop)
-            if task is not None and asyncio.current_task() is None:
-                asyncio._enter_task(loop, task)
+            self._answer = to
             self.directory.move()
-            self._answer, self.found, self.crashes = to, {}, branch.crashes
-            self.crashes_left, self.selection = self.crashes_left - 1, self.later
+            self.after_move()
             return True
         os.close(to)
         with os.fdopen(answer, "rb") as stream:
@@ -112,5 +150,5 @@ class ForkedRuns:
         if status or not answer_bytes:
             branch.outcome = Outcome(errors=(f"the forked process ended with status {status}",))
         else:
-            branch.outcome, branch.second = pickle.loads(answer_bytes)  # noqa: S301 -- from our own child
+            branch.outcome = pickle.loads(answer_bytes)  # noqa: S301 -- from our own child
         return False

@@ -14,7 +14,6 @@ from tests.harness.simulation.process import Process, ProcessKilledError
 
 if TYPE_CHECKING:
     from tests.harness.crashpoints.files import Files
-    from tests.harness.crashpoints.forked_runs import ForkedRuns
 
 
 class Mode(StrEnum):
@@ -39,10 +38,14 @@ class Kind:
 
 @dataclass(slots=True)
 class Point:
-    """A crash point. ``states`` has a hash of the state that each kind of crash leaves."""
+    """A crash point. ``states`` has a hash of the state that each kind of crash leaves.
+
+    ``paused_after`` is the number of the point after which the run was last paused, or 0.
+    """
 
     number: int
     kind: Kind
+    paused_after: int = 0
     states: dict[Mode, int] = field(default_factory=dict)
 
 
@@ -52,27 +55,33 @@ class CrashInjector:
 
     ``external_changes`` counts changes outside the processes and their disks. ``world`` returns a hash of the
     remaining state, for the given files. ``records_states``: the states after each possible crash are needed.
-    ``includes`` selects the kinds of points. With ``forks``, crashes happen in forked processes.
+    ``includes`` selects the kinds of points. ``pause`` is called at each point, and ``paused_after`` is set by whoever
+    continues the run. ``possible`` are the crashes that could have happened since the last one, in the order of time.
     """
 
     crashes: Mapping[int, Mode] = field(default_factory=dict)
     records_states: bool = True
     includes: Callable[[Kind], bool] = lambda _: True
-    forks: ForkedRuns | None = None
+    pause: Callable[[], None] | None = None
+    paused_after: int = 0
     external_changes: int = 0
     world: Callable[[Files | None], int] = lambda _: 0
     points: list[Point] = field(default_factory=list)
     crashed: list[Point] = field(default_factory=list)
+    possible: list[tuple[Point, Mode]] = field(default_factory=list)
 
     def is_traced(self, what: str) -> bool:
         """Whether a crash at operations on this target is still possible."""
-        is_open = self.records_states or len(self.crashed) < len(self.crashes)
+        is_pending = len(self.crashed) < len(self.crashes)
+        is_open = self.records_states or is_pending or self.pause is not None
         return is_open and self.includes(Kind(what, ""))
 
     def point(self, kind: Kind) -> Point:
         """Number the next point."""
-        found = Point(len(self.points) + 1, kind)
+        found = Point(len(self.points) + 1, kind, self.paused_after)
         self.points.append(found)
+        if self.pause is not None:
+            self.pause()
         return found
 
     def is_due(self, point: Point, mode: Mode) -> bool:
@@ -91,18 +100,12 @@ class CrashInjector:
         """
         if process.dead:
             return False
-        if not self._forks_at(point, mode, left) and not self.is_due(point, mode):
+        if self.records_states and self.includes(point.kind):
+            point.states[mode] = hash((self.external_changes, self.world(left)))
+            self.possible.append((point, mode))
+        if not self.is_due(point, mode):
             return False
         self.crashed.append(point)
+        self.possible.clear()
         process.kill(f"{point.kind} {mode}")
-        return True
-
-    def _forks_at(self, point: Point, mode: Mode, left: Files | None) -> bool:
-        if not self.records_states or not self.includes(point.kind):
-            return False
-        state = hash((self.external_changes, self.world(left)))
-        point.states[mode] = state
-        if self.forks is None or not self.forks.forks_at(point, mode, state):
-            return False
-        self.records_states = self.forks.wants_more
         return True

@@ -7,6 +7,7 @@ read the specs, take the leases, run a pass over each fleet, and release the lea
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
@@ -128,6 +129,12 @@ class ControllerProcess:
         """Do what the kernel does after a process has ended."""
         self._stack.close()
         self.disk.clean_up()
+
+    def accept_copied_files(self) -> None:
+        """Keep the process from noticing that a fork has copied its audit trail, which it would open again."""
+        file = self._trail._file if self._begun else None
+        if file is not None:
+            file._changed_at = os.fstat(file._file).st_ctime_ns
 
     def _begin(self, provider: Provider) -> None:
         shared, process, clock = (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
@@ -19,8 +19,15 @@ from providers.simulated.leases import LeaseTable
 from providers.simulated.region import SimulatedRegion
 from tests.harness.crashpoints.checks import StoryChecks
 from tests.harness.crashpoints.files import Disk, Files, copy_of, untraced
-from tests.harness.crashpoints.forked_runs import Branch, ForkedRuns, Outcome, Selection
-from tests.harness.crashpoints.points import CrashInjector, Kind, Mode
+from tests.harness.crashpoints.forked_runs import (
+    Branch,
+    ForkedRuns,
+    Outcome,
+    Selection,
+    branches_of,
+    run_with_pauses,
+)
+from tests.harness.crashpoints.points import CrashInjector, Kind, Mode, Point
 from tests.harness.crashpoints.process import AUDIT, ControllerProcess, LockMode, SharedState
 from tests.harness.crashpoints.stable_paths import stable_directory
 from tests.harness.crashpoints.trail_checks import errors_of, tail_of
@@ -73,6 +80,11 @@ class CrashStoryRunner(StoryRunner):
         self._controller: ControllerProcess | None = None
         self._started = 0
         self._rounds = 0
+
+    def accept_copied_files(self) -> None:
+        """Let the running process continue in the copy of its files that a fork has made."""
+        if self._controller is not None:
+            self._controller.accept_copied_files()
 
     async def _run_passes(self) -> None:
         """Run until all events have happened, the fleets have converged and the last process has ended gracefully."""
@@ -176,23 +188,62 @@ def explore(
 
     With ``pairs``, also fork a process for each second crash after a selected one.
     """
-    with stable_directory() as directory, _frozen_heap():
-        forks = ForkedRuns(directory, 2 if pairs else 1, selection)
-        injector = CrashInjector(includes=crash_kinds(lock_mode), forks=forks)
-        runner = CrashStoryRunner(story, lock_mode, injector, directory.path)
+    plan = CrashPlan(lock_mode)
+    outcome, branches = _find_crashes(story, plan, selection)
+    if not pairs:
+        _run_in_forks(story, plan, outcome, branches)
+        return outcome, branches
+    for branch in branches:
+        if branch.is_selected:
+            first = CrashPlan(lock_mode, branch.crashes)
+            branch.outcome, branch.second = _find_crashes(story, first, lambda *_: True)
+            _run_in_forks(story, first, branch.outcome, branch.second)
+    return outcome, branches
 
-        async def run_all() -> Outcome:
+
+def _find_crashes(
+    story: Story, plan: CrashPlan, selection: Selection
+) -> tuple[Outcome, tuple[Branch, ...]]:
+    """Run a plan. Return its result, and the crashes that are possible after those of the plan."""
+    injector = CrashInjector(dict(plan.crashes), includes=crash_kinds(plan.lock_mode))
+    with stable_directory() as directory:
+        runner = CrashStoryRunner(story, plan.lock_mode, injector, directory.path)
+        run_with_pauses(runner.env.region.clock, injector, runner.run())
+        return _outcome(story, runner), branches_of(plan.crashes, injector.possible, selection)
+
+
+def _run_in_forks(
+    story: Story, plan: CrashPlan, first_run: Outcome, branches: tuple[Branch, ...]
+) -> None:
+    """Run a plan again, and set the outcome of each selected crash."""
+    selected = [branch for branch in branches if branch.is_selected]
+    if not selected:
+        return
+    injector = CrashInjector(
+        dict(plan.crashes), records_states=False, includes=crash_kinds(plan.lock_mode)
+    )
+    with stable_directory() as directory, _frozen_heap():
+        runner = CrashStoryRunner(story, plan.lock_mode, injector, directory.path)
+        forks = ForkedRuns(directory, injector, selected, runner.accept_copied_files)
+
+        async def run_all() -> None:
             await runner.run()
-            found = _outcome(story, runner)
-            forks.finish(found)
-            return found
+            # In a child, the runs are the same only up to its crash.
+            own_crashes = injector.crashed[len(plan.crashes) :]
+            shared = slice(own_crashes[0].number if own_crashes else None)
+            if _kinds(injector.points[shared]) != _kinds(first_run.points[shared]):
+                raise AssertionError(f"{story.slug} has other crash points than in its first run")
+            forks.finish(_outcome(story, runner))
 
         try:
-            outcome = run_in_time_of(runner.env.region.clock, run_all())
+            run_with_pauses(runner.env.region.clock, injector, run_all(), forks.fork_due)
         except BaseException as error:
             forks.finish(Outcome(errors=(f"{type(error).__name__}: {error}",)))
             raise
-        return outcome, tuple(forks.found.values())
+
+
+def _kinds(points: Sequence[Point]) -> list[Kind]:
+    return [point.kind for point in points]
 
 
 def crash_kinds(lock_mode: LockMode) -> Callable[[Kind], bool]:
