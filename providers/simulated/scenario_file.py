@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import cache
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 import yaml
 from pydantic import TypeAdapter, ValidationError
@@ -80,12 +80,19 @@ def to_document(scenario: Scenario) -> dict[str, object]:
     return document
 
 
+class _Mark(Protocol):
+    """A position in YAML, counted from 0. PyYAML has one class for it in Python and one in C."""
+
+    line: int
+    column: int
+
+
 class _Reader:
     """Converts YAML to plain values and remembers their positions."""
 
     def __init__(self, source: str) -> None:
         self._source = source
-        self._marks: dict[_Path, yaml.Mark | yaml._yaml.Mark | None] = {}
+        self._marks: dict[_Path, _Mark | None] = {}
 
     def read(self, text: str) -> object:
         try:
@@ -182,7 +189,7 @@ class _Reader:
         mark = self._marks.get(path)
         return self._source if mark is None else f"{self._source}:{mark.line + 1}:{mark.column + 1}"
 
-    def _at(self, mark: yaml.Mark | yaml._yaml.Mark | None, message: str) -> ScenarioError:
+    def _at(self, mark: _Mark | None, message: str) -> ScenarioError:
         where = "" if mark is None else f":{mark.line + 1}:{mark.column + 1}"
         return ScenarioError((f"{self._source}{where}: {message}",))
 
