@@ -32,9 +32,10 @@ def flush_output() -> None:
 
 def replace_closed_streams() -> None:
     """Discard the output to a stream that was closed at the start (``>&-``). Python has no object for it then."""
-    for name in ("stdout", "stderr"):
-        if getattr(sys, name) is None:
-            setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: PTH123, SIM115 -- open until the end
+    if sys.stdout is None:
+        sys.stdout = open(os.devnull, "w", encoding="utf-8")  # noqa: PTH123, SIM115 -- open until the end
+    if sys.stderr is None:
+        sys.stderr = open(os.devnull, "w", encoding="utf-8")  # noqa: PTH123, SIM115 -- as above
 
 
 def flush_messages() -> None:
