@@ -6,7 +6,11 @@ import ast
 import re
 from collections.abc import Iterator
 
+import pytest
+
 from providers.azure_errors import AZURE_ERRORS
+from tests.harness.library_use import misuses, private_names
+from tests.harness.simulation.bugs.bug import Bug
 from tests.harness.source_files import Source, constants, sources, spelled, statements
 
 PRODUCT = sources("controller", "providers")
@@ -27,6 +31,11 @@ MAY_SKIP = {
     "tests.situations.test_situations",
 }
 """Modules that contain these words, or skip tests if a program is missing and report it."""
+
+MAY_USE_PRIVATE_NAMES = {
+    "tests.test_code_rules",  # in samples for the check
+    "tests.released.record.surface",  # `_is_protocol` of typing
+}
 
 VAGUE_NAMES = frozenset(
     {"util", "utils", "helper", "helpers", "common", "misc", "shared", "stuff", "tools"}
@@ -80,6 +89,53 @@ def test_yaml_load_is_not_used() -> None:
         if isinstance(node, ast.Attribute) and banned.search(spelled(node))
     ]
     assert wrong == []
+
+
+@pytest.mark.slow(seconds=10)
+def test_libraries_are_used_as_documented() -> None:
+    """Nothing changes the standard library or a dependency, or uses a private name of one."""
+    own_names = private_names(source.text for source in EVERYTHING)
+    wrong = [
+        source.at(line, words)
+        for source in EVERYTHING
+        if source.name not in MAY_USE_PRIVATE_NAMES
+        for line, words in misuses(source.nodes, own_names)
+    ]
+    assert wrong == []
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        ("import time; time.sleep = print", ["assigns to time.sleep"]),
+        ("import os.path; del os.path.join", ["assigns to os.path.join"]),
+        ("from pathlib import Path as P; P.open = 1", ["assigns to pathlib.Path.open"]),
+        ("import re; setattr(re, name, 1)", ["assigns to re.*"]),
+        ("import re; vars(re)['compile'] = 1", ["assigns to vars(re)"]),
+        ("import sys; sys.modules['ssl'] = 1", ["assigns to sys.modules"]),
+        ("from sys import modules; modules.update(ssl=1)", ["assigns to modules"]),
+        ("import _socket", ["imports _socket"]),
+        ("from yaml._yaml import CParser", ["imports yaml._yaml.CParser"]),
+        ("import asyncio; asyncio._own", ["uses asyncio._own"]),
+        ("import asyncio; getattr(asyncio.tasks, '_x')", ["uses asyncio.tasks._x"]),
+        ("loop._ready", ["uses loop._ready"]),
+        ("import abc\nclass A(abc.ABC):\n def _run(self): ...", ["overrides _run"]),
+        ("run('import time; time.time = int')", ["assigns to time.time"]),
+        ("import os, sys; sys.argv = []; os.environ['A'] = os.__name__; os._exit(0)", []),
+        ("from controller import _own; _own.limit = self._own, row._replace()", []),
+    ],
+)
+def test_misuse_of_libraries_is_found(code: str, expected: list[str]) -> None:
+    """Each kind of misuse is found, and documented interfaces and our own private names are allowed."""
+    found = misuses(tuple(ast.walk(ast.parse(code))), private_names(["def _own(): ..."]))
+    assert [words for _, words in found] == expected
+
+
+@pytest.mark.parametrize("owner", [re, ast.NodeVisitor, pytest, SENTENCE])
+def test_planted_bugs_leave_libraries_alone(owner: object) -> None:
+    """A planted bug cannot replace an attribute of a library's module, class or object."""
+    with pytest.raises(ValueError, match="not of a library"):
+        Bug("a patch", ((owner, "name", None),))
 
 
 def test_modules_have_a_docstring() -> None:

@@ -9,6 +9,7 @@ from functools import cache, cached_property
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+OWN_PACKAGES = ("controller", "providers", "tests", "benchmarks")
 
 
 @dataclass(frozen=True, slots=True)

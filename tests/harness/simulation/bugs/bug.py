@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import itertools
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from tests.harness.simulation.lifecycle.drawing import draw_lifecycle
 from tests.harness.simulation.options import Fault, Options
+from tests.harness.source_files import OWN_PACKAGES
 
 if TYPE_CHECKING:
     from tests.harness.simulation.lifecycle.settings import Lifecycle
@@ -58,6 +60,12 @@ class Bug:
     patches: tuple[Patch, ...]
     search: Search = DEFAULT_SEARCH
     script: Script | None = None
+
+    def __post_init__(self) -> None:
+        for owner, name, _ in self.patches:
+            module = inspect.getmodule(owner)
+            if module is None or module.__name__.partition(".")[0] not in OWN_PACKAGES:
+                raise ValueError(f"{name}: a bug replaces a part of Evenkeel, not of a library")
 
 
 @contextmanager
