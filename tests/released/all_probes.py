@@ -16,6 +16,7 @@ from tests.released.probes import (
     regions,
     spec_files,
     trails,
+    unfinished,
 )
 
 if TYPE_CHECKING:
@@ -29,6 +30,15 @@ PROBES: tuple[Probe, ...] = (
     regions.evidence_bundle,
     regions.scenarios,
     trails.audit_trails,
+    unfinished.unfinished_rollout,
+    unfinished.unfinished_drain,
+    unfinished.unfinished_slots,
+    unfinished.unfinished_warm_pool,
+    unfinished.unfinished_override,
+    unfinished.unfinished_quarantine,
+    unfinished.unfinished_migration,
+    unfinished.unfinished_waves,
+    unfinished.evidence_of_changes,
     spec_files.spec_files,
     spec_files.spec_schema,
     command_line.commands,

@@ -39,8 +39,13 @@ class Release:
         return found
 
     def broken(self, probe: Probe) -> list[str]:
-        """Run a probe and return a sentence for each fact of the release that is no longer true."""
+        """Run a probe and return a sentence for each fact of the release that is no longer true.
+
+        A release that is older than the subject of a probe has no facts for it, and lacks the files that it reads.
+        """
         name = probe.__name__
+        if not self.expected[name]:
+            return []
         now = json.loads(json.dumps(probe(self.copy)))
         return list(differences(self.expected[name], now, name))
 

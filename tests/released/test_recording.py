@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=20, waits=True)
+@pytest.mark.slow(seconds=30, waits=True)
 def test_program_stores_all_files_again(tmp_path: Path) -> None:
     """From the inputs of the last release, the current program stores the same kinds of files, and git sees them."""
     stored = copied(FOLDERS[-1], tmp_path).copy / "stored"
@@ -25,6 +25,6 @@ def test_program_stores_all_files_again(tmp_path: Path) -> None:
 
 
 def _kinds(folder: Path) -> set[str]:
-    """The paths of all files, without the digests in some names."""
-    files = [one.relative_to(folder).as_posix() for one in folder.rglob("*") if one.is_file()]
-    return {re.sub(r"[0-9a-f]{12,}", "*", one) for one in files}
+    """The paths of all files, without the digests and times in some names."""
+    files = [path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()]
+    return {re.sub(r"[0-9a-f]{12,}|\d{8}T\d{6}Z", "*", file) for file in files}

@@ -70,11 +70,28 @@ def config_file(release: Path) -> dict[str, Any]:
     viewed = read_json(Shell(release / "stored"), "--config", "config.yaml", "config", "view")
     return {
         "settings": {
-            f"{one['command']}.{one['setting']}": [one["value"], one["origin"].partition(":")[0]]
-            for one in viewed["settings"]
+            f"{row['command']}.{row['setting']}": [row["value"], row["origin"].partition(":")[0]]
+            for row in viewed["settings"]
         },
+        "definitions": {
+            section: {entry[key]: entry for entry in viewed.get(section, [])}
+            for section, key in _DEFINITIONS.items()
+        },
+        "order of waves": [wave["match"] for wave in viewed.get("waves", [])],
+        "maxFleetsRolling": viewed.get("maxFleetsRolling"),
         "document": types_of(viewed),
     }
+
+
+_DEFINITIONS = {
+    "hooks": "name",
+    "metrics": "name",
+    "notify": "name",
+    "waves": "match",
+    "budgets": "match",
+    "paid": "size",
+}
+"""The lists of a config file that are not options, and the key that tells their entries apart."""
 
 
 def environment_variables(release: Path) -> dict[str, Any]:

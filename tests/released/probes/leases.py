@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+import uuid
 from typing import TYPE_CHECKING, Any
 
 from azure.storage.blob import ContainerClient
@@ -22,11 +24,16 @@ def leases(release: Path) -> dict[str, Any]:
     with running_azurite(release) as azurite:
         address = azurite.container("leases")
         with ContainerClient.from_container_url(address, credential=KEY) as container:
-            held = [_held_blob(container, name, metadata) for name, metadata in blobs.items()]
+            held = [
+                container.upload_blob(name, b"", metadata=metadata).acquire_lease(
+                    lease_id=_lease_id(name, blobs)
+                )
+                for name, metadata in blobs.items()
+            ]
             refused = shell.run(*command, address, env={"AZURE_STORAGE_KEY": KEY})
             unchanged = metadata_of(container) == blobs
-            for one in held:
-                one.release()
+            for lease in held:
+                lease.release()
             done = shell.run(*command, address, env={"AZURE_STORAGE_KEY": KEY})
             now = metadata_of(container)
     holder = next(iter(blobs.values()))
@@ -39,15 +46,18 @@ def leases(release: Path) -> dict[str, Any]:
         },
         "free": {
             "exit code": done.code,
-            "blobs taken": [name for name in blobs if now[name] != blobs[name]],
+            "blobs taken": [name for name in blobs if now.get(name) != blobs[name]],
             "new blobs": sorted({*now} - {*blobs}),
         },
     }
 
 
-def _held_blob(container: ContainerClient, name: str, metadata: dict[str, str]) -> Any:
-    """Create a blob and take its lease."""
-    return container.upload_blob(name, b"", metadata=metadata).acquire_lease()
+def _lease_id(name: str, blobs: dict[str, Any]) -> str:
+    """The id with which the release holds a blob. Since 0.2.0, processes publish claims and share the leases of shards."""
+    has_claims = any(blob.startswith("claims/") for blob in blobs)
+    if has_claims and name.startswith("shards/"):
+        return str(uuid.UUID(hashlib.sha256(f"shared {name}".encode()).hexdigest()[:32]))
+    return str(uuid.uuid4())
 
 
 def metadata_of(container: ContainerClient) -> dict[str, dict[str, str]]:

@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from tests.released.all_probes import PROBES
-from tests.released.record import daemons, emulated, region_files
+from tests.released.record import daemons, emulated, region_files, unfinished
 from tests.released.record.surface import surface
 from tests.released.record.write_json import write_json
 from tests.released.releases import FOLDERS, copied
@@ -25,9 +25,13 @@ def record_files(folder: Path) -> None:
     daemons.repository(folder / "repository")
     daemons.leases(folder)
     emulated.emulator(folder / "emulator")
+    unfinished.record_all(folder / "unfinished")
     # The program hides its state from git, but here it is to be committed.
-    for one in folder.rglob(".gitignore"):
-        one.unlink()
+    for ignore_file in folder.rglob(".gitignore"):
+        ignore_file.unlink()
+    # A daemon notes the absolute paths of its specs, which would name the checkout.
+    for lock in folder.rglob("daemon.lock"):
+        lock.write_text(lock.read_text().replace(str(folder.resolve()), "/srv/evenkeel"))
 
 
 def record_facts(folder: Path) -> None:

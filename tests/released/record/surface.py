@@ -19,6 +19,9 @@ _NAME = re.compile(r"`((?:controller|providers)(?:[./]\w+)+)")
 _CONTRACT = ("providers.base", "providers.errors")
 """What a provider of one's own imports."""
 
+_FIXTURES = {"controller.cli.pytest_plugin": ["azure_compute"]}
+"""What the docs name without its module."""
+
 _VALUES = {
     "EVENKEEL_CONFIG": "none",
     "EVENKEEL_HEAD": "1:00",
@@ -32,7 +35,8 @@ _VALUES = {
 def surface() -> dict[str, Any]:
     """Return the variables with a valid value each, and Python names by module."""
     contract = {name: sorted(_defined_names(name)) for name in _CONTRACT}
-    return {"variables": dict(_variables()), "python": {**_documented_names(), **contract}}
+    python = {**_documented_names(), **_FIXTURES, **contract}
+    return {"variables": dict(_variables()), "python": python}
 
 
 def _documented_names() -> dict[str, list[str]]:

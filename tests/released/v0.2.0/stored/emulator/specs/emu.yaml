@@ -1,0 +1,13 @@
+apiVersion: evenkeel/v1alpha1
+kind: Fleet
+metadata:
+  name: emu
+spec:
+  azure: {subscription: 00000000-0000-0000-0000-000000000000, resourceGroup: emu-rg, location: westeurope}
+  replicas: 1
+  placement: {zones: ["1", "2", "3"]}
+  sizes: [Standard_D2s_v5]
+  template:
+    image: {publisher: Canonical, offer: ubuntu-24_04-lts, sku: server}
+    sshPublicKeys: [ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGV2ZW5rZWVsLWV4YW1wbGUta2V5LW5vdC1yZWFs ops]
+    network: {subnet: /subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/emu-rg/providers/Microsoft.Network/virtualNetworks/v/subnets/s, outbound: natGateway}

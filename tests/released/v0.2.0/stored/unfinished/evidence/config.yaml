@@ -1,0 +1,3 @@
+state: region.json
+stateDir: state
+audit: audit.jsonl

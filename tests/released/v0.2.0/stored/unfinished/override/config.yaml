@@ -1,0 +1,2 @@
+state: region.json
+stateDir: state

@@ -1,0 +1,4 @@
+state: region.json
+stateDir: state
+metrics:
+  cpu: {file: cpu.json}
