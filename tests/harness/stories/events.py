@@ -181,7 +181,7 @@ def hold_vm(at: float, zone: str, seconds: float) -> StoryEvent:
         (record,) = env.choose(zone, 1)
         until = env.region.clock.now + timedelta(seconds=seconds)
         words = f"owner=ana;until={until.isoformat(timespec='seconds')};reason=debugging"
-        _edit(env, ForeignEdit(at, record.name, tags={tags.HOLD: words}))
+        _edit(env, ForeignEdit(0, record.name, tags={tags.HOLD: words}))
         return f"{record.name} gets a hold until {until:%H:%M:%S}"
 
     return StoryEvent(at, apply)
@@ -205,7 +205,7 @@ def report_unhealthy(at: float, count: int) -> StoryEvent:
     def apply(env: Environment) -> str:
         chosen = env.choose(None, count)
         for record in chosen:
-            _edit(env, ForeignEdit(at, record.name, health=Health.UNHEALTHY))
+            _edit(env, ForeignEdit(0, record.name, health=Health.UNHEALTHY))
         return f"{', '.join(sorted(one.name for one in chosen))} are unhealthy"
 
     return StoryEvent(at, apply)
@@ -216,7 +216,7 @@ def report_healthy(at: float) -> StoryEvent:
 
     def apply(env: Environment) -> str:
         for record in env.active_members(env.fleet.ref):
-            _edit(env, ForeignEdit(at, record.name, health=Health.HEALTHY))
+            _edit(env, ForeignEdit(0, record.name, health=Health.HEALTHY))
         return "all VMs are healthy again"
 
     return StoryEvent(at, apply)
