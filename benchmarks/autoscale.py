@@ -22,19 +22,19 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from benchmarks.autoscale_loads import shop, smooth
-from controller.cli.simulation.load.load_file import read_load
-from controller.cli.terminal.exit_codes import CommandError
-from controller.core.autoscale.comparison.other_rules import OTHER_RULES, Hpa, Reading
-from controller.core.autoscale.comparison.score import MINUTE, Score
+from controller.cli.output.exit_codes import CommandError
+from controller.cli.simulate.load_file import read_load
 from controller.core.autoscale.decide import decide
-from controller.core.autoscale.samples import Sample, Series
-from controller.core.autoscale.state import Members, Startup, State
+from controller.core.autoscale.other_rules import OTHER_RULES, Hpa, Reading
+from controller.core.autoscale.score import MINUTE, Score
+from controller.core.model.autoscale import Members, Startup, State
+from controller.core.model.metric_samples import Sample, Series
 from controller.spec.values import Algorithm, Autoscale, MetricTarget, Schedule
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
-    from controller.core.autoscale.comparison.other_rules import Rule
+    from controller.core.autoscale.other_rules import Rule
 
 TUNING_SEEDS = range(101, 113)
 """The constants of the rule were chosen on these seeds, so they must not be used for a published figure."""

@@ -27,21 +27,21 @@ from typing import TYPE_CHECKING, Any
 from benchmarks.running_daemon import ROOT, SPEC, SUBSCRIPTION, environment
 from controller.core.model import tags
 from controller.core.model.manager import new_record
-from controller.engine.reconcile.converge import converge
+from controller.engine.converge import converge
 from controller.engine.setup.leases import LeaseSettings, this_controller
 from controller.engine.system.clock import WallClock
-from controller.sources.files.spec_files import read_sources
+from controller.sources.spec_files import read_sources
 from controller.spec.compile import compile_specs
 from providers.emulator.http.emulator import Settings
 from providers.emulator.network.nics import external_references
 from providers.emulator.network.references import create_missing
 from providers.emulator.server import ScaledClock, Server
 from providers.emulator.services import make_emulator
-from providers.simulated.model.records import Resource
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.region_file import encode
+from providers.simulated.world.records import Resource
+from providers.simulated.world.scenario import Scenario
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Controller, Fleet
     from providers.base import ScaleSetRef
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 AGE = timedelta(days=1)
 _MODEL = "modelfleet"

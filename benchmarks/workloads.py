@@ -12,16 +12,16 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from tempfile import mkdtemp
 
-from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, key_of
+from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, key_of
+from controller.core.disruption.marks import Mark, format_marks
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import read_member
 from controller.core.plan import plan
-from controller.core.records.marks import Mark, format_marks
-from controller.core.records.progress import Progress, State, key_of_pool
-from controller.core.records.versions import digest_of, version_of
-from controller.core.report.status import compute_status
+from controller.core.rollout.progress import Progress, State, key_of_pool
+from controller.core.rollout.versions import digest_of, version_of
+from controller.core.status.status import compute_status
 from controller.spec.values import Fleet, Placement, Pool, SizeChoice, Template, Update
 from providers.base import (
     Instance,
@@ -127,7 +127,7 @@ def render_50_fleets() -> Work:
     """Render the status page for 50 fleets of 100 VMs."""
     # The web server takes 35 MiB, which must not count for the other workloads.
     from controller.engine.daemon.state_store import StateStore
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.web.pages import Pages
 
     store = StateStore(NOW)
@@ -156,7 +156,7 @@ def render_50_fleets() -> Work:
 
 def validate_500_specs() -> Work:
     """Parse and validate 500 specs. The time to import the parser is not measured."""
-    from controller.sources.files.spec_files import read_sources
+    from controller.sources.spec_files import read_sources
     from controller.spec.compile import compile_specs
 
     folder = write_specs(500)
@@ -244,7 +244,7 @@ def vm_list_page(count: int) -> bytes:
 
 
 def _decode(body: bytes) -> list[Instance]:
-    from providers.azure.documents.views import VmPage, decode, instances_of
+    from providers.azure.views import VmPage, decode, instances_of
 
     return list(instances_of(decode(body, VmPage).value, {}))
 

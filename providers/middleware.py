@@ -11,16 +11,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from providers.companions.interface import CompanionProvider
+from providers.companions import CompanionProvider
 from providers.early_warnings import ExpiryReader, ImageFacts
 from providers.errors import Rejected
 from providers.images import ImageReader, ImageVersionReader
-from providers.migration.interface import old_set_control
-from providers.monitoring.interface import AddressReader, MetricReader
+from providers.migration import old_set_control
+from providers.monitoring import AddressReader, MetricReader
 from providers.moved import forward
 from providers.observation import PartReader
 from providers.protection import ProtectionReader
-from providers.slots.resources import slot_control
+from providers.slots import slot_control
 from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
@@ -42,11 +42,11 @@ if TYPE_CHECKING:
         SweepOperation,
         TrafficChange,
     )
-    from providers.companions.interface import Association, CompanionChange, NatPort, Vault
+    from providers.companions import Association, CompanionChange, NatPort, Vault
     from providers.early_warnings import CapacityReservation
-    from providers.migration.interface import OldSet, OldVmChange
-    from providers.monitoring.interface import MetricQuestion, MetricSeries
-    from providers.slots.resources import DiskGrowth, ResourceRequest, SlotResource
+    from providers.migration import OldSet, OldVmChange
+    from providers.monitoring import MetricQuestion, MetricSeries
+    from providers.slots import DiskGrowth, ResourceRequest, SlotResource
 
 T = TypeVar("T")
 

@@ -1,7 +1,7 @@
-"""Old names of modules, classes and functions of version 0.1.0: they still work, and warn.
+"""Old names of modules, classes and functions of released versions: they keep working, and warn.
 
-The table is in ``moved.tsv`` beside each package: old and new dotted names, one pair a line. A module that still
-exists under its name and has renamed members forwards them by ``__getattr__ = moved.forward(__name__)``.
+The table is in ``moved.tsv`` beside each package: old and new dotted names, one pair a line. A module that exists
+under an old name forwards its old members and submodules by ``__getattr__ = moved.forward(__name__)``.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import sys
 import warnings
 from functools import cache
 from importlib import import_module
+from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
@@ -31,34 +32,37 @@ def forward(module: str) -> Callable[[str], object]:
     """Return a ``__getattr__`` for a module: renamed members are found under their old names."""
 
     def find(name: str) -> object:
-        target = moved_names(module.partition(".")[0]).get(f"{module}:{name}")
-        if target is None:
-            raise AttributeError(f"module {module!r} has no attribute {name!r}")
-        place, _, member = target.partition(":")
-        _warn(f"{module}.{name}", f"{place}.{member}")
-        return getattr(import_module(place), member)
+        names = _table_of(module)
+        if name == "__path__" and any(old.startswith(f"{module}.") for old in names):
+            # The module was a package. Python looks for submodules only in a module with this attribute.
+            return []
+        if f"{module}:{name}" in names:
+            place, _, member = names[f"{module}:{name}"].partition(":")
+            _warn(f"{module}.{name}", f"{place}.{member}")
+            return getattr(import_module(place), member)
+        if f"{module}.{name}" in names:
+            return import_module(f"{module}.{name}")
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
     return find
+
+
+def _table_of(module: str) -> dict[str, str]:
+    return moved_names(module.partition(".")[0])
 
 
 class _OldModule(ModuleType):
     """A module under its old name. Members are looked up when they are used."""
 
     def __getattr__(self, name: str) -> object:
-        old = self.__name__
-        names = moved_names(old.partition(".")[0])
-        if f"{old}:{name}" in names:
+        old, names = self.__name__, _table_of(self.__name__)
+        if name.startswith("__") or f"{old}:{name}" in names or f"{old}.{name}" in names:
             return forward(old)(name)
-        if name.startswith("__") or old not in names:
-            raise AttributeError(f"module {old!r} has no attribute {name!r}")
         return getattr(import_module(names[old]), name)
 
 
-class _Finder:
-    """Finds modules by their old names. It comes last on ``sys.meta_path``, so it never hides an existing module.
-
-    It does not inherit from ``importlib.abc``: importing that takes longer than the rest of ``import controller``.
-    """
+class _Finder(MetaPathFinder, Loader):
+    """Finds modules by their old names. It comes last on ``sys.meta_path``, so it never hides an existing module."""
 
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
@@ -68,7 +72,7 @@ class _Finder:
         package = fullname.partition(".")[0]
         if package not in {"controller", "providers"} or fullname not in moved_names(package):
             return None
-        return ModuleSpec(fullname, self, is_package=True)  # type: ignore[arg-type]
+        return ModuleSpec(fullname, self, is_package=True)
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         """Return the stand-in for an old module."""
@@ -76,7 +80,7 @@ class _Finder:
 
     def exec_module(self, module: ModuleType) -> None:
         """Import the new module, so that a missing one fails here, and warn."""
-        new = moved_names(module.__name__.partition(".")[0])[module.__name__]
+        new = _table_of(module.__name__)[module.__name__]
         _warn(module.__name__, new)
         import_module(new)
 
@@ -87,5 +91,5 @@ def _warn(old: str, new: str) -> None:
 
 def install() -> None:
     """Let old module names be found."""
-    if not any(isinstance(one, _Finder) for one in sys.meta_path):
+    if not any(isinstance(finder, _Finder) for finder in sys.meta_path):
         sys.meta_path.append(_Finder())

@@ -142,12 +142,12 @@ BELOW: dict[str, set[str]] = {
 """What each package may import from the project, besides itself."""
 
 COMPOSE = {
-    "controller.engine.importing.arm_template": "providers.emulator",
+    "controller.importing.arm_template": "providers.emulator",
     "controller.engine.setup.compose": "providers.simulated providers.azure",
     "controller.engine.setup.leases": "providers.azure",
-    "controller.cli.simulation.run_demo": "providers.simulated controller",
-    "controller.cli.simulation.run_rollout": "providers.simulated",
-    "controller.cli.simulation.zone_loss.run": "providers.simulated",
+    "controller.cli.simulate.run_demo": "providers.simulated controller",
+    "controller.cli.simulate.run_rollout": "providers.simulated",
+    "controller.cli.simulate.run_zone_loss": "providers.simulated",
     "controller.cli.pytest_plugin": "providers.emulator",
     "controller.cli.commands.emulator": "providers.emulator providers.simulated",
 }
@@ -158,15 +158,15 @@ OUTSIDE = {
         "providers.emulator",
         "providers.azure",
         "controller.web",
-        "controller.engine.services.hook_request",
-        "controller.engine.metrics.prometheus_source",
+        "controller.engine.hooks.hook_request",
+        "controller.engine.metric_sources.prometheus_source",
     ),
     "azure": ("providers.azure",),
     "click": ("controller.cli",),
     "cryptography": (
         "providers.emulator",
-        "controller.engine.ahead.certificate_files",
-        "controller.engine.notices.attestation",
+        "controller.engine.observe.certificate_files",
+        "controller.engine.spot_notices.attestation",
     ),
     "jinja2": ("controller.web.pages",),
     "jmespath": ("controller.cli.options.query",),
@@ -174,19 +174,19 @@ OUTSIDE = {
     "prometheus_client": (
         "controller.web.metrics",
         "controller.web.gauges",
-        "controller.web.scaling.gauges",
+        "controller.web.scaling_gauges",
     ),
     "pydantic": (
-        "controller.cli.options.config",
+        "controller.cli.config",
         "controller.spec",
         "controller.formats",
         "providers.simulated",
     ),
     "pydantic_core": ("controller.spec", "controller.formats", "providers.simulated"),
     "pytest": ("controller.cli.pytest_plugin",),
-    "rich": ("controller.cli.output.live_view", "controller.cli.terminal.columns"),
+    "rich": ("controller.cli.output.live_view", "controller.cli.output.columns"),
     "structlog": ("controller.engine.daemon.pass_log",),
-    "tenacity": ("controller.engine.reconcile.observe",),
+    "tenacity": ("controller.engine.observe.fleet",),
     "tzdata": (),
     "watchfiles": ("controller.sources",),
     "yaml": ("controller.spec", "controller.formats", "providers.simulated"),
@@ -404,9 +404,9 @@ def test_daemon_imports_nothing_late() -> None:
     """What a function of a running daemon imports is preloaded, or belongs to the standard library."""
     own = {one.name: one for one in PRODUCT}
     pending = [
-        "controller.cli.change.run_daemon",
-        "controller.cli.notices.server",
-        "controller.cli.notify.receivers",
+        "controller.cli.handlers.run",
+        "controller.cli.handlers.spot_notice_server",
+        "controller.cli.handlers.receivers",
     ]
     for name in (*OF_DAEMON, "providers.azure", "providers.simulated"):
         pending += modules_of(name)

@@ -12,11 +12,12 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from benchmarks.large_region import filled_emulator, filled_region, spec_text, write_specs
+from controller.core.disruption.marks import Mark, format_marks
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import DISRUPTIONS
-from controller.core.records.marks import Mark, format_marks
 from controller.engine.daemon.daemon import WORKERS
 from controller.engine.daemon.service import Service, ServiceSettings
+from controller.engine.daemon.summary_watch import ProviderWatch
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
 from controller.engine.lease.presence import MANY_FLEETS
 from controller.engine.lease.sharded_lease import DaemonShardLease
@@ -25,7 +26,6 @@ from controller.engine.setup.sources import open_source
 from controller.engine.system.host import Host
 from controller.engine.system.state_directory import locked_directory
 from controller.engine.system.systemd import Notifier
-from controller.engine.watching.summary_watch import ProviderWatch
 from controller.spec.values import Controller
 from providers.azure.http.pipeline import ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Rates

@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from controller.cli.command_table import COMMANDS, GROUPS
-from controller.cli.terminal.exit_codes import EXIT_CODES, CommandError, Exit
-from controller.cli.terminal.screen import shorten, shorten_words
-from controller.cli.terminal.standard_output import (
+from controller.cli.output.exit_codes import EXIT_CODES, CommandError, Exit
+from controller.cli.output.screen import shorten, shorten_words
+from controller.cli.output.standard_output import (
     CommandGroup,
     flush_messages,
     flush_output,
@@ -142,7 +142,7 @@ def cli(context: click.Context, config_file: str | None) -> None:
     """Read the config file before the command reads its options."""
     # Unlike the method of ``Path``, this is no error if the directory is closed to the user, as for a service.
     if config_file is not None or os.path.exists(_SYSTEM_FILE):  # noqa: PTH110
-        from controller.cli.apply_config import configure
+        from controller.cli.config.apply import configure
 
         configure(context, config_file)
 

@@ -13,7 +13,7 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from providers.emulator.testing.azure_compute import AzureCompute
+    from providers.emulator.azure_compute import AzureCompute
 
 _OPTIONS = ("scenario", "seed", "speed", "skip_waits", "throttle", "strict")
 
@@ -33,7 +33,7 @@ def azure_compute(
     given = _marked(request)
     try:
         from controller.engine.system.clock import WallClock
-        from providers.emulator.testing.azure_compute import Options, running
+        from providers.emulator.azure_compute import Options, running
     except ImportError as error:
         raise pytest.UsageError(
             f"azure_compute cannot import Evenkeel: {error}. Evenkeel's packages are called `controller` "

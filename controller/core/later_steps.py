@@ -11,8 +11,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY, marked_since
-from controller.core.members.extensions import template_extensions
-from controller.core.model import tags
+from controller.core.context import memory_updates, scale_set_tags
+from controller.core.disruption.remaining import is_replaced, plan_remaining
+from controller.core.lifecycle.extensions import template_extensions
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import BackendPool, Serials, Waves
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
@@ -29,16 +31,16 @@ from controller.core.model.steps import (
     Sweep,
     Tag,
 )
+from controller.core.model.waves import Policy
+from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.plan import observe_context
 from controller.core.plan import plan as make_plan
-from controller.core.records import memory_updates, scale_set_tags, values, versions, warm_pool
-from controller.core.records.warm_pool import WarmStage
-from controller.core.replace.remaining import is_replaced, plan_remaining
-from controller.core.report.status import CAPACITY
-from controller.core.safety.network_preflight import backend_pools_in
-from controller.core.scale.catalog_changes import catalog_after
-from controller.core.slots import forecast as slot_forecast
-from controller.core.wave_values.policy import Policy
+from controller.core.rollout import versions
+from controller.core.scaling.catalog_changes import catalog_after
+from controller.core.stateful import forecast as slot_forecast
+from controller.core.status.status import CAPACITY
+from controller.core.warm_pool import record
+from controller.core.warm_pool.record import WarmStage
 from controller.spec.values import Action, Fleet, Pool
 from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet, TagChange
 
@@ -127,7 +129,7 @@ def _without_waits(fleet: Fleet) -> Fleet:
 
 
 def _without_waves(observed: Observed) -> Observed:
-    if observed.waves is None and not values.read(observed, tags.WAVE):
+    if observed.waves is None and not tag_values.read(observed, tags.WAVE):
         return observed
     return replace(observed, waves=Waves(Policy()))
 
@@ -280,8 +282,8 @@ def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
     starting = {*plan.creating, *plan.installing, *installed}
     starting.update(plan.warming)
     pools = assign_pools(fleet, observed.managed, observed.observed_at) if starting else {}
-    warm = warm_pool.parse_entries(
-        dict(plan.records).get(tags.WARM, values.read(observed, tags.WARM))
+    warm = record.parse_entries(
+        dict(plan.records).get(tags.WARM, tag_values.read(observed, tags.WARM))
     )
     stopping = {serial for serial, one in warm.items() if one.stage is WarmStage.DEALLOCATING}
     for member in observed.members:

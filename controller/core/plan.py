@@ -10,45 +10,45 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from controller.core import plan_assembly, plan_hash
+from controller.core.acceptance import without_spec
+from controller.core.autoscale import frozen
 from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.companions.planning import with_companions
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
-from controller.core.cost.in_plan import new_record
-from controller.core.count import frozen
-from controller.core.desired import without_spec
-from controller.core.gone.hooks import clean_up
-from controller.core.identity import refusals
-from controller.core.identity import scaling as slot_scaling
-from controller.core.members import (
+from controller.core.cost.planning import new_record
+from controller.core.disruption import mark_updates, marking, replacement, scale_in_drain
+from controller.core.disruption.outcome import Outcomes
+from controller.core.disruption.quarantine import advance
+from controller.core.lifecycle import (
     adoption,
     drift,
     extensions,
     failed_instances,
     naming,
+    naming_record,
     pool_changes,
     serving,
 )
-from controller.core.migration.in_plan import migrate
+from controller.core.lifecycle.gone_hooks import clean_up
+from controller.core.migration.planning import migrate
+from controller.core.model import tag_values
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, EnsureSet, Plan
 from controller.core.model.tags import COST, MIGRATION, QUARANTINE
-from controller.core.name_rules import record as naming_record
-from controller.core.protection import suspension
+from controller.core.placement import network_preflight, subnet_choice
+from controller.core.protection import admission, suspension, takeover
+from controller.core.protection.limits import is_observe_only
 from controller.core.protection.locks import creation_lock
-from controller.core.quarantine.in_plan import advance
-from controller.core.records import values, versions
-from controller.core.replace import mark_updates, marking, replacement, scale_in_drain
-from controller.core.replace.outcome import Outcomes
-from controller.core.report import plan_assembly, plan_hash
-from controller.core.rollout import member_tags, sources
-from controller.core.safety import admission, network_preflight, subnet_choice, takeover
-from controller.core.safety.limits import is_observe_only
-from controller.core.scale import above_limit, scaling
-from controller.core.warm import in_plan as warm_pools
-from controller.core.warm import listing, starting
-from controller.core.zone_loss import in_plan as zone_loss
+from controller.core.rollout import member_tags, sources, versions
+from controller.core.scaling import above_limit, scaling
+from controller.core.stateful import refusals
+from controller.core.stateful import scaling as slot_scaling
+from controller.core.warm_pool import listing, starting
+from controller.core.warm_pool import planning as warm_pools
+from controller.core.zone_loss import planning as zone_loss
 from controller.core.zone_loss import spare
 from controller.core.zone_loss.lost import find_lost
 from controller.core.zone_loss.tagging import remove_tags
@@ -176,7 +176,7 @@ def _record_cost(context: PlanningContext, draft: PlanDraft) -> None:
     scale_set = context.observed.scale_set
     if not (context.observed.costs or (scale_set and COST in scale_set.tags)):
         return
-    if (text := new_record(context, draft)) != values.read(context.observed, COST):
+    if (text := new_record(context, draft)) != tag_values.read(context.observed, COST):
         draft.records[COST] = text
 
 

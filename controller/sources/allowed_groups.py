@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from controller.sources.base import Snapshot
 from controller.spec.compile import BrokenSpec, SpecSet
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Diagnostic, Severity, sort_diagnostics
+from controller.spec.diagnostic import Diagnostic, Severity, sort_diagnostics
+from controller.spec.error_codes import Code
 from controller.spec.used_groups import own_group, used_groups
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from controller.sources.base import (
     referenced_file,
 )
 from controller.spec.compile import BrokenSpec, CompileCache, SpecSet, compile_specs
-from controller.spec.diagnostics.diagnostic import Diagnostic, sort_diagnostics
+from controller.spec.diagnostic import Diagnostic, sort_diagnostics
 from controller.spec.yaml.source import FileRefusedError
 
 if TYPE_CHECKING:

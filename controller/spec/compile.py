@@ -12,7 +12,7 @@ from posixpath import normpath
 from typing import TYPE_CHECKING, cast
 
 from controller.spec.defaults_merge import inherited_fields
-from controller.spec.diagnostics.diagnostic import sort_diagnostics
+from controller.spec.diagnostic import sort_diagnostics
 from controller.spec.drafts import validate_file, validate_files
 from controller.spec.duplicates import check_duplicates
 from controller.spec.resolve import Origin, resolve
@@ -22,7 +22,7 @@ from providers.documents import without_gc
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from controller.spec.diagnostics.diagnostic import Diagnostic
+    from controller.spec.diagnostic import Diagnostic
     from controller.spec.drafts import Draft
     from controller.spec.model.fleet import FleetDocument
     from controller.spec.values import Fleet

@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity, Span
+from controller.spec.diagnostic import Severity, Span
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import API_VERSION, DEFAULTS_KIND
 from controller.spec.other_documents import is_empty
 from controller.spec.yaml import nodes

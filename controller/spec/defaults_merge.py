@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.spec.defaults_file import InheritedSpan, read_defaults
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import MAX_DEFAULTS
 from controller.spec.payload import TOO_LARGE
 from controller.spec.yaml import nodes
@@ -20,7 +20,7 @@ from controller.spec.yaml.source import FileRefusedError, Problem, to_diagnostic
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.spec.diagnostics.diagnostic import Span
+    from controller.spec.diagnostic import Span
     from controller.spec.yaml.nodes import Node, Path
     from controller.spec.yaml.source import ReadFile, SourceFile
 

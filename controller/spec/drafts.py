@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.spec.defaults_merge import with_defaults
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import KIND
 from controller.spec.other_documents import (
     ignored_file,
@@ -31,7 +31,7 @@ from providers.base import ScaleSetRef
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from controller.spec.diagnostics.diagnostic import Diagnostic
+    from controller.spec.diagnostic import Diagnostic
     from controller.spec.model.fleet import FleetDocument
     from controller.spec.validate import ValidationResult
     from controller.spec.yaml.nodes import Node, Path

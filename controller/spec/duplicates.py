@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, cast
 
-from controller.spec.diagnostics.codes import Code
 from controller.spec.drafts import NAME, SCALE_SET
-from controller.spec.naming.rules import naming_of
-from controller.spec.naming.values import patterns
+from controller.spec.error_codes import Code
+from controller.spec.naming_values import patterns
+from controller.spec.rules.naming import naming_of
 from controller.spec.yaml.nodes import text_at, value_span
 from controller.spec.yaml.source import Problem
 

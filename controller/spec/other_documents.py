@@ -10,8 +10,8 @@ import re
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import API_VERSION, DEFAULTS_KIND, KIND
 from controller.spec.yaml.nodes import MappingNode, SequenceNode, is_null, text_at
 from controller.spec.yaml.source import Problem

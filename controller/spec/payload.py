@@ -7,8 +7,8 @@ import re
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.rules.view import Finding, templates_of
 from controller.spec.yaml.source import FileRefusedError, ReadFile, SourceFile
 from controller.spec.yaml.stand_ins import stand_in, unreadable_on_linux

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
 from controller.spec.azure.unsupported import unsupported_parameter, unsupported_value
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.lookup import fields_at
 from controller.spec.suggest import (
     describe_value,

@@ -7,12 +7,12 @@ from datetime import UTC
 from typing import TYPE_CHECKING
 
 from controller.spec import values
-from controller.spec.autoscale.resolve import resolve_autoscale
+from controller.spec.autoscale_resolve import resolve_autoscale
 from controller.spec.azure.local_disks import keeps_data_on_host
 from controller.spec.azure.vm import vm_properties
 from controller.spec.digest import fingerprints, sha256
-from controller.spec.identity.values import Identity
-from controller.spec.lifecycle.values import FollowedImage, KeepFailed
+from controller.spec.identity_values import Identity
+from controller.spec.lifecycle_values import FollowedImage, KeepFailed
 from controller.spec.model.fleet import APPROVE
 from controller.spec.model.names import parse_time
 from controller.spec.model.windows import (
@@ -23,10 +23,10 @@ from controller.spec.model.windows import (
     time_of_day,
     time_zone,
 )
-from controller.spec.naming.rules import naming_of
 from controller.spec.rules.fleet import is_managed_image
+from controller.spec.rules.naming import naming_of
 from controller.spec.rules.view import PoolView, pools_of
-from controller.spec.sizes.selection import select
+from controller.spec.size_selection import select
 from providers.base import ScaleSetRef
 from providers.sizes import size_name
 

@@ -13,7 +13,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
 from controller.spec.defaults_file import NOT_SHARED
-from controller.spec.editors.inheritance import with_inheritance
+from controller.spec.editor_schema import with_inheritance
 from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.fleet import API_VERSION, KIND, FleetDocument
 from controller.spec.model.lookup import models_in

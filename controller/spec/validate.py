@@ -11,19 +11,20 @@ from typing import TYPE_CHECKING, cast
 
 from pydantic import ValidationError
 
-from controller.spec.autoscale import rules as autoscale_rules
-from controller.spec.companions import rules as companion_rules
-from controller.spec.diagnostics.codes import Code
-from controller.spec.identity import rules as identity_rules
-from controller.spec.migration import rules as migration_rules
+from controller.spec import size_selection
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import API_VERSION, DEFAULTS_KIND, KIND, FleetDocument
 from controller.spec.model.lookup import fields_at
-from controller.spec.naming import rules as naming_rules
 from controller.spec.pydantic_errors import path_of, to_problem
+from controller.spec.rules import autoscale as autoscale_rules
+from controller.spec.rules import companions as companion_rules
 from controller.spec.rules import findings
-from controller.spec.sizes import selection
+from controller.spec.rules import migration as migration_rules
+from controller.spec.rules import naming as naming_rules
+from controller.spec.rules import stateful as identity_rules
+from controller.spec.rules import workers as worker_rules
+from controller.spec.rules import zone_loss as zone_loss_rules
 from controller.spec.suggest import closest_field, describe_value
-from controller.spec.workers import rules as worker_rules
 from controller.spec.yaml.nodes import (
     MappingNode,
     Node,
@@ -40,7 +41,6 @@ from controller.spec.yaml.nodes import (
 from controller.spec.yaml.source import Problem
 from controller.spec.yaml.spelling import respell
 from controller.spec.yaml.unfinished import template_values
-from controller.spec.zone_loss import rules as zone_loss_rules
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -135,7 +135,7 @@ def validate_document(
                 *identity_rules.findings(model),
                 *migration_rules.findings(model),
                 *naming_rules.findings(model),
-                *selection.findings(model),
+                *size_selection.findings(model),
                 *worker_rules.findings(model),
                 *zone_loss_rules.findings(model),
             )

@@ -9,18 +9,18 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
+from controller.spec import autoscale_values as autoscaling
 from controller.spec import choices
-from controller.spec.autoscale import values as autoscaling
+from controller.spec import migration_values as migrating
+from controller.spec import naming_values as names
 from controller.spec.digest import comparable
-from controller.spec.migration import values as migrating
-from controller.spec.naming import values as names
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime, time, tzinfo
 
-    from controller.spec.identity.values import Identity
-    from controller.spec.lifecycle.values import FollowedImage, KeepFailed
+    from controller.spec.identity_values import Identity
+    from controller.spec.lifecycle_values import FollowedImage, KeepFailed
     from providers.base import Document, ScaleSetRef
 
 Algorithm: TypeAlias = autoscaling.Algorithm

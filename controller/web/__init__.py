@@ -1,1 +1,1 @@
-"""The daemon's HTTP server: status page, health checks, metrics and JSON API. All routes are read-only."""
+"""The daemon's HTTP server: status page and its actions, health checks, metrics and JSON API."""

@@ -23,22 +23,22 @@ from controller.formats.views.fleet_view import (
 )
 from controller.formats.views.instance_facts import InstanceTotals, totals_of
 from controller.formats.views.observed_fleet import ObservedFleet
-from controller.web.lists.answer import encoded, list_text, selected_items
-from controller.web.lists.query import BadQueryError, Position, read_query
-from controller.web.output.encoding import send
-from controller.web.output.slices import in_slices
+from controller.web.encoding import send
+from controller.web.list_answer import encoded, list_text, selected_items
+from controller.web.list_query import BadQueryError, Position, read_query
 from controller.web.server import SECURITY_HEADERS
+from controller.web.slices import in_slices
 from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from datetime import datetime
 
-    from controller.core.report.event_log import LoggedEvent
+    from controller.core.status.event_log import LoggedEvent
     from controller.engine.daemon.state_store import FleetState, StateSnapshot, StateStore
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import Clock
-    from controller.web.lists.answer import ItemsOf
+    from controller.web.list_answer import ItemsOf
     from providers.base import Document, Json
 
 API_VERSION = "evenkeel/v1alpha1"

@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING, Protocol
 
 from aiohttp import web
 
-from controller.formats.history.deletion_facts import deletions_document, deletions_entry
 from controller.formats.redact import redact_text
+from controller.formats.views.deletion_facts import deletions_document, deletions_entry
 from controller.web.api import fleet_not_found, json_response
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from datetime import datetime
 
-    from controller.core.history.deletions import Deletion
+    from controller.core.audit.deletions import Deletion
+    from controller.engine.audit.deletion_lookup import DeletionLookup
     from controller.engine.daemon.state_store import FleetState, StateSnapshot, StateStore
-    from controller.engine.history.lookup import DeletionLookup
     from controller.engine.system.clock import Clock
     from providers.base import Json
 

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.core.model.steps import Plan
-    from controller.core.report.status import Status
+    from controller.core.status.status import Status
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.formats.views.rollout_picture import RolloutPicture
     from controller.web.fleet_health import FleetHealth
     from controller.web.svg import Picture

@@ -6,29 +6,29 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
-from controller.core.report.phrases import until_approved
-from controller.core.report.rollout_notes import describe_all
-from controller.core.report.spec_match import (
+from controller.core.rollout.rollout_notes import describe_all
+from controller.core.status.spec_match import (
     DRAINED,
     INSTANCES_NEED_PERSON,
     ROLLED_BACK,
     will_change,
 )
-from controller.core.report.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.pass_report import Verdict
+from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
+from controller.engine.execute.outcome import Verb
+from controller.engine.pass_report import Verdict
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import blocked_sentences, has_later_changes
 from controller.formats.views.remedies import PREVENTED
 
 if TYPE_CHECKING:
-    from controller.core.desired.accepted_specs import Freeze
+    from controller.core.acceptance.accepted_specs import Freeze
     from controller.core.model.steps import Approval, Plan
-    from controller.core.report.status import Condition
+    from controller.core.status.status import Condition
     from controller.engine.daemon.state_store import FleetState
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
 
 
 class HealthLevel(IntEnum):

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, TypeAlias
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily
 from prometheus_client.registry import Collector
 
-from controller.core.history.known_vms import ALL_FIELDS, drift_counts
-from controller.core.model.phase import classify
-from controller.core.report.status import ConditionStatus
-from controller.web.scaling.gauges import scaling_gauges
+from controller.core.audit.known_vms import ALL_FIELDS, drift_counts
+from controller.core.model.availability import classify
+from controller.core.status.status import ConditionStatus
+from controller.web.scaling_gauges import scaling_gauges
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

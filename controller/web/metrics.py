@@ -16,6 +16,8 @@ from prometheus_client.core import CounterMetricFamily
 from prometheus_client.openmetrics.exposition import CONTENT_TYPE_LATEST
 from prometheus_client.process_collector import ProcessCollector
 
+from controller.web.encoding import send
+from controller.web.exposition import Lines, family_texts, line, lines_by_fleet
 from controller.web.gauges import (
     BuildCollector,
     MetricsSnapshot,
@@ -23,8 +25,6 @@ from controller.web.gauges import (
     fleet_gauges,
     process_gauges,
 )
-from controller.web.output.encoding import send
-from controller.web.output.exposition import Lines, family_texts, line, lines_by_fleet
 from controller.web.server import SECURITY_HEADERS
 from providers.moved import forward
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 
     from controller.engine.daemon.state_store import FleetState
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
 
 __all__ = ["CONTENT_TYPE", "Metrics", "MetricsSnapshot", "metrics_routes"]
 

@@ -14,11 +14,11 @@ from jinja2 import DictLoader, Environment, StrictUndefined
 
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
-from controller.core.report import rollout_notes
-from controller.engine.reconcile.outcome import Verb
-from controller.formats.history import deletion_facts, problem_facts
+from controller.core.rollout import rollout_notes
+from controller.engine.execute.outcome import Verb
 from controller.formats.redact import redact_text
 from controller.formats.text import whole_seconds
+from controller.formats.views import deletion_facts, problem_facts
 from controller.formats.views.age import age, human_duration
 from controller.formats.views.disruption_rows import change_sentences
 from controller.formats.views.error_explanations import explain_failure
@@ -37,13 +37,13 @@ from controller.formats.views.plan_rows import (
 )
 from controller.formats.views.rollout_picture import LOOKS
 from controller.web import svg
-from controller.web.actions.offers import Offers
+from controller.web import wave_page as waves_page
+from controller.web.action_offers import Offers
 from controller.web.api import fleet_view_of
 from controller.web.fleet_cards import card_of, fleet_rows, headline, observed_fleet_of
 from controller.web.fleet_health import SYMBOLS
 from controller.web.fleet_pages import matches, select_page
-from controller.web.scaling.section import section_values
-from controller.web.waves import page as waves_page
+from controller.web.scaling_section import section_values
 from controller.web.zone_cells import LABELS, kinds_in
 from providers.moved import forward
 
@@ -51,10 +51,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from datetime import datetime
 
-    from controller.core.history.deletions import Deletion
+    from controller.core.audit.deletions import Deletion
     from controller.core.model.steps import Plan
-    from controller.core.report.event_log import LoggedEvent
-    from controller.core.report.status import Condition
+    from controller.core.status.event_log import LoggedEvent
+    from controller.core.status.status import Condition
     from controller.engine.daemon.state_store import StateSnapshot
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.instance_facts import InstanceFacts

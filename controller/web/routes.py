@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.web.actions.action_pages import ActionPages
+from controller.web.action_pages import ActionPages
 from controller.web.api import api_routes
 from controller.web.descriptions import description_routes
 from controller.web.health import health_routes
@@ -16,12 +16,12 @@ from providers.moved import forward
 if TYPE_CHECKING:
     from aiohttp import web
 
+    from controller.engine.audit.deletion_lookup import DeletionLookup
     from controller.engine.daemon.liveness import Liveness
     from controller.engine.daemon.state_store import StateStore
-    from controller.engine.history.lookup import DeletionLookup
     from controller.engine.system.clock import Clock, MonotonicClock
-    from controller.web.actions.action_pages import ActionSetup
-    from controller.web.actions.offers import Offers
+    from controller.web.action_offers import Offers
+    from controller.web.action_pages import ActionSetup
     from controller.web.descriptions import DescriptionSource
     from controller.web.metrics import Metrics
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, cast
 from aiohttp import web
 
 from controller.web.allowed_hosts import AllowedHosts, refusal
-from controller.web.output.encoding import compress
+from controller.web.encoding import compress
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable

@@ -14,17 +14,17 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from controller.web.descriptions import find_deletions
-from controller.web.output.encoding import accepts_gzip
+from controller.web.encoding import accepts_gzip
 from controller.web.pages import NoSuchPageError, Pages
 from controller.web.view_cache import SharedView
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from controller.engine.audit.deletion_lookup import DeletionLookup
     from controller.engine.daemon.state_store import StateSnapshot, StateStore
-    from controller.engine.history.lookup import DeletionLookup
     from controller.engine.system.clock import Clock, MonotonicClock
-    from controller.web.actions.offers import Offers
+    from controller.web.action_offers import Offers
 
 MAX_STREAMS = 64
 """Open event streams. Further pages work, but have to be reloaded by hand."""

@@ -1,6 +1,6 @@
 """The provider for Azure Resource Manager. Only this package imports ``azure.*``.
 
-``provider`` implements the interface with ``reading`` and ``writing``. ``documents`` has Azure's JSON documents,
+``provider`` implements the interface with ``reading`` and ``writing``. ``views`` has Azure's JSON documents,
 ``http`` the identity, the request pipeline, rate limits and the meaning of errors. Nothing here makes decisions,
 waits for completion or sends a change twice.
 """

@@ -9,9 +9,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from providers.azure.documents.views import decode
 from providers.azure.http.errors import error_of
 from providers.azure.network import IMPLIED, NETWORK_API
+from providers.azure.views import decode
 from providers.base import balancer_of
 from providers.documents import mapping_in, mappings_in
 from providers.errors import NotFound, Transient, pool_without_probe

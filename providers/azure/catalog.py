@@ -23,8 +23,8 @@ from providers.shielding import shield
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterable, Mapping
 
-    from providers.azure.documents.stored_sizes import StoredSizes
     from providers.azure.http.pipeline import Connection
+    from providers.azure.stored_sizes import StoredSizes
 
 SKUS_API = "2021-07-01"
 SIZES_KEPT_SECONDS = 30 * 60.0

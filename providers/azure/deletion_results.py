@@ -13,19 +13,19 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from providers.azure.documents.states import provisioning_state
-from providers.azure.documents.views import decode
 from providers.azure.failure_details import drop_oldest
 from providers.azure.http.responses import fault_of
 from providers.azure.reading import gather_limited
+from providers.azure.states import provisioning_state
+from providers.azure.views import decode
 from providers.base import Failure, ProvisioningState
 from providers.errors import CallError, ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from providers.azure.documents.views import Vm
     from providers.azure.http.pipeline import Connection
+    from providers.azure.views import Vm
     from providers.base import ScaleSetRef
 
 _FAILED = frozenset({"failed", "canceled"})

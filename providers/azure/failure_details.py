@@ -8,19 +8,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.azure.documents.extension_views import extensions_of
-from providers.azure.documents.states import provisioning_state
-from providers.azure.documents.views import failure_of
+from providers.azure.extension_views import extensions_of
 from providers.azure.http.responses import fault_of
 from providers.azure.reading import gather_limited
+from providers.azure.states import provisioning_state
+from providers.azure.views import failure_of
 from providers.base import Failure, ProvisioningState
 from providers.errors import CallError, FleetError, Forbidden
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from providers.azure.documents.views import Vm
     from providers.azure.http.pipeline import Connection
+    from providers.azure.views import Vm
     from providers.base import ScaleSetRef
 
 MAX_OPERATIONS = 4096

@@ -11,11 +11,11 @@ from urllib.parse import quote
 
 import msgspec
 
-from providers.azure.documents.views import decode
 from providers.azure.http.errors import error_of
 from providers.azure.network import IMPLIED
 from providers.azure.paging import read_list
 from providers.azure.reading import COMPUTE_API
+from providers.azure.views import decode
 from providers.documents import mapping_in, mappings_in
 from providers.early_warnings import ImageFacts
 from providers.errors import Forbidden, NotFound, ProviderError

@@ -12,16 +12,16 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
-from providers.azure.documents.views import decode
 from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_list
+from providers.azure.views import decode
 from providers.documents import mapping_in, mappings_in
 from providers.errors import Rejected
-from providers.monitoring.interface import MetricSeries
+from providers.monitoring import MetricSeries
 
 if TYPE_CHECKING:
     from providers.azure.http.pipeline import Connection
-    from providers.monitoring.interface import MetricQuestion
+    from providers.monitoring import MetricQuestion
 
 MONITOR_API = "2023-10-01"
 

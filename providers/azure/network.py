@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, TypeVar
 import msgspec
 
 from providers.azure.catalog import MAX_SECONDS
-from providers.azure.documents.views import decode
-from providers.azure.documents.vm_model import Reference
 from providers.azure.http.errors import error_of
 from providers.azure.reading import gather_limited
+from providers.azure.views import decode
+from providers.azure.vm_model import Reference
 from providers.base import BalancerFacts, NetworkFacts, SubnetFacts, balancer_of
 from providers.catalog import NatRule
 from providers.errors import NotFound, ProviderError

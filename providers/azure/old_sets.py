@@ -14,22 +14,22 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from providers.azure import backend_pools
-from providers.azure.documents.views import Vm, decode, instance_of
 from providers.azure.paging import read_list
 from providers.azure.reading import COMPUTE_API, Reader
 from providers.azure.resources import list_resources, read_resources
+from providers.azure.views import Vm, decode, instance_of
 from providers.azure.writing import Writer
 from providers.base import ScaleSetRef, TrafficChange
 from providers.documents import mapping_in, mappings_in
 from providers.errors import Forbidden, NotFound, Rejected, Transient
-from providers.migration.interface import OldSet, OldVm, OldVmAction, is_availability_set
+from providers.migration import OldSet, OldVm, OldVmAction, is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from providers.azure.http.pipeline import Connection
     from providers.base import Instance
-    from providers.migration.interface import OldVmChange
+    from providers.migration import OldVmChange
 
 _VIEW = {"$expand": "instanceView"}
 _SETTINGS = "providers/Microsoft.Insights/autoscaleSettings"

@@ -13,23 +13,23 @@ from typing import TYPE_CHECKING, TypeVar
 
 import msgspec
 
-from providers.azure.documents.states import in_utc
-from providers.azure.documents.views import decode
-from providers.azure.documents.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
+from providers.azure.group_lists import Row  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
-from providers.azure.summary.group_lists import Row  # noqa: TC001 -- msgspec looks for it when it decodes
+from providers.azure.states import in_utc
+from providers.azure.views import decode
+from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.base import OrphanedResource, OrphanKind, SingleDelete
 from providers.errors import Forbidden, NotFound
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
+    from providers.azure.group_lists import GroupLists
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.responses import Answer
     from providers.azure.paging import Page
-    from providers.azure.summary.group_lists import GroupLists
     from providers.base import OrphanQuery, ScaleSetRef, SweepOperation
 
 RESOURCES_API = "2021-04-01"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from providers.azure.documents.views import decode
+from providers.azure.views import decode
 from providers.errors import NotFound, Transient
 
 if TYPE_CHECKING:

@@ -8,14 +8,15 @@ from typing import TYPE_CHECKING
 
 from providers.azure import backend_pools, images, metrics, old_sets
 from providers.azure.catalog import SkuCatalog
-from providers.azure.companions.provider import AzureCompanions
+from providers.azure.companion_provider import AzureCompanions
 from providers.azure.deletion_results import DeletionResults
-from providers.azure.documents.views import instances_of
 from providers.azure.failure_details import FailureDetails
+from providers.azure.group_lists import GroupLists
 from providers.azure.http.pipeline import Connection
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
 from providers.azure.reading import Reader
+from providers.azure.resource_graph import summarize
 from providers.azure.resources import (
     list_reservations,
     list_resources,
@@ -23,11 +24,10 @@ from providers.azure.resources import (
     list_vm_states,
     read_resources,
 )
+from providers.azure.scale_set_lists import ScaleSetLists
+from providers.azure.shared_reads import SharedReads
 from providers.azure.slot_resources import SlotResources
-from providers.azure.summary.group_lists import GroupLists
-from providers.azure.summary.resource_graph import summarize
-from providers.azure.summary.scale_set_lists import ScaleSetLists
-from providers.azure.summary.shared_reads import SharedReads
+from providers.azure.views import instances_of
 from providers.azure.writing import Writer
 from providers.base import (
     InstallPatches,
@@ -43,9 +43,9 @@ from providers.errors import NotFound
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
-    from providers.azure.documents.stored_sizes import StoredSizes
-    from providers.azure.documents.views import Vm
     from providers.azure.http.pipeline import ConnectionOptions, Endpoint, Transports
+    from providers.azure.stored_sizes import StoredSizes
+    from providers.azure.views import Vm
     from providers.base import (
         Catalog,
         Document,
@@ -63,10 +63,10 @@ if TYPE_CHECKING:
         TrafficChange,
     )
     from providers.early_warnings import CapacityReservation, ImageFacts
-    from providers.migration.interface import OldSet, OldVmChange
-    from providers.monitoring.interface import MetricQuestion, MetricSeries
-    from providers.slots.resources import DiskGrowth, ResourceRequest, SlotResource
-    from providers.summary.interface import VmState, VmSummary
+    from providers.migration import OldSet, OldVmChange
+    from providers.monitoring import MetricQuestion, MetricSeries
+    from providers.slots import DiskGrowth, ResourceRequest, SlotResource
+    from providers.summary import VmState, VmSummary
 
 
 class AzureProvider(AzureCompanions):

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from providers.azure.documents.views import (
+from providers.azure.http.rate_limits import MAX_WAIT_SECONDS
+from providers.azure.paging import read_list, read_pages
+from providers.azure.views import (
     InstanceView,
     ScaleSetBody,
     Vm,
@@ -23,8 +25,6 @@ from providers.azure.documents.views import (
     decode,
     scale_set_of,
 )
-from providers.azure.http.rate_limits import MAX_WAIT_SECONDS
-from providers.azure.paging import read_list, read_pages
 from providers.base import Lock, LockLevel
 from providers.errors import Forbidden, NotFound, Throttled, Transient
 from providers.moved import forward

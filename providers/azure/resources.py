@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from providers.azure.documents.views import decode
-from providers.azure.documents.vm_model import Reference  # noqa: TC001 -- msgspec looks for it
 from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_list, read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
-from providers.azure.summary.vm_states import StatePage, states_of
+from providers.azure.views import decode
+from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it
+from providers.azure.vm_states import StatePage, states_of
 from providers.base import ScaleSetRef
 from providers.early_warnings import CapacityReservation
 from providers.errors import NotFound, ProviderError
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from providers.azure.http.pipeline import Connection
     from providers.base import Document
-    from providers.summary.interface import VmState
+    from providers.summary import VmState
 
 _SUBSCRIPTIONS_API = "2022-12-01"
 _MAX_STATE_PAGES = 10_000

@@ -12,22 +12,22 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from providers.azure.documents.states import in_utc
-from providers.azure.documents.views import decode
-from providers.azure.documents.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.azure.network import NETWORK_API
 from providers.azure.orphans import DISKS_API
 from providers.azure.paging import read_list
 from providers.azure.reading import gather_limited
+from providers.azure.states import in_utc
+from providers.azure.views import decode
+from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.errors import PRECONDITION_FAILED, Conflict, NotFound
-from providers.slots.resources import DiskGrowth, ResourceState, ResourceType, SlotResource
+from providers.slots import DiskGrowth, ResourceState, ResourceType, SlotResource
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from providers.azure.http.pipeline import Connection
     from providers.base import ScaleSetRef
-    from providers.slots.resources import ResourceRequest
+    from providers.slots import ResourceRequest
 
 
 class _Row(msgspec.Struct, frozen=True):

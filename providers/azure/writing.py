@@ -15,7 +15,11 @@ from typing import TYPE_CHECKING
 
 from azure.core import MatchConditions
 
-from providers.azure.documents.request_bodies import (
+from providers.azure.http.pipeline import CALL_SECONDS
+from providers.azure.http.policies import REGION
+from providers.azure.http.transport_errors import answer_of, arm_errors
+from providers.azure.reading import COMPUTE_API, Reader
+from providers.azure.request_bodies import (
     extension_body,
     patches_body,
     set_body,
@@ -23,14 +27,10 @@ from providers.azure.documents.request_bodies import (
     tags_body,
     vm_body,
 )
-from providers.azure.documents.views import ScaleSetBody, decode, scale_set_of
-from providers.azure.http.pipeline import CALL_SECONDS
-from providers.azure.http.policies import REGION
-from providers.azure.http.transport_errors import answer_of, arm_errors
-from providers.azure.reading import COMPUTE_API, Reader
+from providers.azure.views import ScaleSetBody, decode, scale_set_of
 from providers.base import PowerOperation
 from providers.errors import NotFound, OutcomeUnknown, ProviderError, Rejected, Transient
-from providers.migration.interface import OldVmAction, is_availability_set
+from providers.migration import OldVmAction, is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -43,9 +43,9 @@ if TYPE_CHECKING:
         VirtualMachinesOperations,
     )
 
-    from providers.azure.documents.views import Vm
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.responses import Answer
+    from providers.azure.views import Vm
     from providers.base import (
         InstallExtension,
         InstallPatches,
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
         ScaleSetRequest,
         SetUserData,
     )
-    from providers.migration.interface import OldVmChange
+    from providers.migration import OldVmChange
 
 _OPERATION = "azure-asyncoperation"
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from pathlib import Path
 
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.scenario import Scenario
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,50 +5,51 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.emulator import control, login
-from providers.emulator.companions import backend_health, backup, data_collection
 from providers.emulator.compute import (
     availability_sets,
+    boot_logs,
     catalog,
     disks,
     extensions,
     galleries,
+    guest_preparation,
+    marketplace,
+    placement_sizes,
     power,
+    proximity_groups,
+    run_commands,
     snapshots,
     vm_data_disks,
     vm_lists,
     vms,
 )
+from providers.emulator.compute.disk_documents import release
 from providers.emulator.deployments import handlers
 from providers.emulator.deployments.runs import RunningDeployments
-from providers.emulator.disks.documents import release
-from providers.emulator.guests import boot_logs, preparation, run_commands
 from providers.emulator.http import async_answers
 from providers.emulator.http.emulator import Emulator, Services
 from providers.emulator.http.routes import Router
-from providers.emulator.identities import (
-    directory,
-    managed,
-    role_assignments,
-    role_definitions,
-    ssh_keys,
-)
-from providers.emulator.images import marketplace
-from providers.emulator.network import children, operations
+from providers.emulator.network import availability, backend_health, children, effective, operations
 from providers.emulator.network import resources as network_resources
 from providers.emulator.network.links import Network
 from providers.emulator.network.references import create_listed
-from providers.emulator.network_queries import availability, effective
 from providers.emulator.pipeline import answer
-from providers.emulator.placement import proximity_groups, sizes
 from providers.emulator.resources import (
     autoscale_settings,
+    backup,
+    data_collection,
+    directory,
     features,
     groups,
     lists,
     locks,
+    managed_identities,
     metrics,
     moves,
     resource_graph,
+    role_assignments,
+    role_definitions,
+    ssh_keys,
     subscriptions,
     tag_names,
 )
@@ -81,11 +82,11 @@ ROUTES = (
     *set_networks.ROUTES,
     *run_commands.ROUTES,
     *boot_logs.ROUTES,
-    *preparation.ROUTES,
+    *guest_preparation.ROUTES,
     *proximity_groups.ROUTES,
-    *sizes.ROUTES,
+    *placement_sizes.ROUTES,
     *marketplace.ROUTES,
-    *managed.ROUTES,
+    *managed_identities.ROUTES,
     *role_definitions.ROUTES,
     *role_assignments.ROUTES,
     *ssh_keys.ROUTES,

@@ -4,6 +4,6 @@ It is used by ``provider`` (the provider interface), by the emulator (ARM over H
 time. It never reads the wall clock, and all random numbers come from one seed, so the same calls at the same
 virtual times give the same answers.
 
-Read ``model.lifecycle`` (phases of a VM) first, then ``model.records`` (what is stored), ``region`` (the calls),
+Read ``world.lifecycle`` (phases of a VM) first, then ``world.records`` (what is stored), ``region`` (the calls),
 ``provider`` and ``region_file`` (the state between commands).
 """

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, TypeVar
 from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
 from providers.images import ImageKind, parse_image
-from providers.simulated.actions import old_sets, slot_resources, summaries
-from providers.simulated.companions.provider import SimulatedCompanions
-from providers.simulated.model.scenario import Call
+from providers.simulated import old_sets, slot_resources, summaries
+from providers.simulated.companion_provider import SimulatedCompanions
 from providers.simulated.world import images, metrics
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -32,12 +32,12 @@ if TYPE_CHECKING:
         TrafficChange,
     )
     from providers.early_warnings import CapacityReservation
-    from providers.migration.interface import OldSet, OldVmChange
-    from providers.monitoring.interface import MetricQuestion, MetricSeries
+    from providers.migration import OldSet, OldVmChange
+    from providers.monitoring import MetricQuestion, MetricSeries
     from providers.simulated.region import SimulatedRegion
     from providers.simulated.world.world import World
-    from providers.slots.resources import DiskGrowth, ResourceRequest, SlotResource
-    from providers.summary.interface import VmSummary
+    from providers.slots import DiskGrowth, ResourceRequest, SlotResource
+    from providers.summary import VmSummary
 
 T = TypeVar("T")
 

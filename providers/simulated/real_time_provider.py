@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from providers.middleware import Call, Change
     from providers.simulated.region import SimulatedRegion
-    from providers.summary.interface import VmSummary
+    from providers.summary import VmSummary
 
 T = TypeVar("T")
 

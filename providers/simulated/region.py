@@ -12,22 +12,29 @@ from providers import regions
 from providers.base import Catalog, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import ProviderError
 from providers.images import parse_image
-from providers.simulated.actions import creations, deletions, operations, orphans
-from providers.simulated.model import error_texts, locks, scale_sets
-from providers.simulated.model.clock import VirtualClock
-from providers.simulated.model.faults import changes_nothing, error_of
-from providers.simulated.model.offers import sizes_in
-from providers.simulated.model.records import LockRecord
-from providers.simulated.model.rng import SeededRng
-from providers.simulated.model.scenario import (
+from providers.simulated import creations, deletions, operations, orphans
+from providers.simulated.world import (
+    backend_pools,
+    balancers,
+    error_texts,
+    images,
+    instances,
+    locks,
+    scale_sets,
+)
+from providers.simulated.world.clock import VirtualClock
+from providers.simulated.world.faults import changes_nothing, error_of
+from providers.simulated.world.networks import network_facts
+from providers.simulated.world.offers import sizes_in
+from providers.simulated.world.records import LockRecord
+from providers.simulated.world.rng import SeededRng
+from providers.simulated.world.scenario import (
     HealthFault,
     ImageChange,
     Maintenance,
     Scenario,
     with_addition,
 )
-from providers.simulated.world import backend_pools, balancers, images, instances
-from providers.simulated.world.networks import network_facts
 from providers.simulated.world.world import World
 
 if TYPE_CHECKING:
@@ -46,8 +53,8 @@ if TYPE_CHECKING:
         SweepOperation,
         TrafficChange,
     )
-    from providers.simulated.model.records import InstanceRecord, OrphanRecord
-    from providers.simulated.model.scenario import Addition, Call, Cure
+    from providers.simulated.world.records import InstanceRecord, OrphanRecord
+    from providers.simulated.world.scenario import Addition, Call, Cure
 
 T = TypeVar("T")
 

@@ -9,14 +9,14 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from providers.simulated.model.saved_state import convertible, instance_converter, saved_converter
-from providers.simulated.model.vm_index import VmChanges
+from providers.simulated.world.saved_state import convertible, instance_converter, saved_converter
+from providers.simulated.world.vm_index import VmChanges
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from providers.simulated.model.records import InstanceRecord
-    from providers.simulated.model.saved_state import Saved
+    from providers.simulated.world.records import InstanceRecord
+    from providers.simulated.world.saved_state import Saved
     from providers.simulated.world.world import World
 
 

@@ -27,18 +27,18 @@ from providers.private_files import (
     open_lock,
     replace_file,
 )
-from providers.simulated.model.clock import VirtualClock
-from providers.simulated.model.rng import SeededRng
-from providers.simulated.model.saved_state import (
+from providers.simulated.region import SimulatedRegion
+from providers.simulated.region_changes import ChangeLog, replay
+from providers.simulated.scenario_file import from_document, to_document
+from providers.simulated.vm_reader import VmReader
+from providers.simulated.world.clock import VirtualClock
+from providers.simulated.world.rng import SeededRng
+from providers.simulated.world.saved_state import (
     Saved,
     convertible,
     instance_converter,
     saved_converter,
 )
-from providers.simulated.region import SimulatedRegion
-from providers.simulated.region_changes import ChangeLog, replay
-from providers.simulated.scenario_file import from_document, to_document
-from providers.simulated.vm_reader import VmReader
 from providers.simulated.world.world import World
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from pathlib import Path
     from typing import BinaryIO
 
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 FORMAT = "evenkeel-region"
 VERSION = 1

@@ -9,7 +9,7 @@ import yaml
 from pydantic import TypeAdapter, ValidationError
 
 from providers.encodings import NotTextError, decode_text, read_limited
-from providers.simulated.model.scenario import Scenario
+from providers.simulated.world.scenario import Scenario
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -17,7 +17,7 @@ from pydantic_core import from_json
 
 from providers.base import ScaleSetRef
 from providers.documents import NAME_MARK, NamedDocument, places_of_name
-from providers.simulated.model.records import InstanceRecord
+from providers.simulated.world.records import InstanceRecord
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

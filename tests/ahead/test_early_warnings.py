@@ -11,17 +11,17 @@ import pytest
 from cryptography import x509
 
 from controller.core.model.hooks import HookResult
-from controller.core.notify.alerts import Kind, find_alerts
-from controller.core.report.conditions import PassFacts, StopCause, conditions_after
-from controller.engine.reconcile.reconciler import apply_plan, run_pass
-from controller.engine.services.hook_definition import HookDefinition
-from controller.engine.services.lookups import Lookups
+from controller.core.status.alerts import Kind, find_alerts
+from controller.core.status.conditions import PassFacts, StopCause, conditions_after
+from controller.engine.hooks.hook_definition import HookDefinition
+from controller.engine.observe.lookups import Lookups
+from controller.engine.reconciler import apply_plan, run_pass
 from providers.catalog import Catalog, NetworkFacts, SubnetFacts
 from providers.early_warnings import CapacityReservation, ImageFacts
 from providers.emulator.certificate import make_certificates
 from providers.errors import Transient
 from providers.middleware import Middleware
-from providers.simulated.model.scenario import ImageChange, NotOffered
+from providers.simulated.world.scenario import ImageChange, NotOffered
 from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.fakes.scripted_hooks import ScriptedHooks
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm

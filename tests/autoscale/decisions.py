@@ -7,8 +7,8 @@ from datetime import UTC, datetime, timedelta
 
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.decision import Decision
-from controller.core.autoscale.samples import Sample, Series
-from controller.core.autoscale.state import Members, State
+from controller.core.model.autoscale import Members, State
+from controller.core.model.metric_samples import Sample, Series
 from controller.spec.values import Autoscale, MetricTarget
 
 MONDAY = datetime(2026, 1, 5, tzinfo=UTC)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
-from controller.engine.metrics.sampler import MetricSettings
+from controller.engine.metric_sources.sampler import MetricSettings
 from tests.engine.daemon.service_setup import run_service
 from tests.harness.fakes.daemon_process import write_spec
 

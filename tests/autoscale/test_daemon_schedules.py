@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from tests.engine.daemon.daemon_setup import DaemonSetup, accepted_spec, accepted_specs, run_daemon

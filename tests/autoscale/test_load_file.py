@@ -8,9 +8,9 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from controller.cli.simulation.load.load_file import read_load
-from controller.cli.terminal.exit_codes import CommandError
-from controller.core.autoscale.comparison.score import Load
+from controller.cli.output.exit_codes import CommandError
+from controller.cli.simulate.load_file import read_load
+from controller.core.autoscale.score import Load
 
 BERLIN = ZoneInfo("Europe/Berlin")
 PLAIN = "time,cpu\n2026-01-13T12:00:00Z,388.5\n2026-01-13T12:01:00Z,1190\n"

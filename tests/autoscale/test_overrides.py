@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.autoscale.state import Override, Peak, State
-from controller.core.model import tags
-from controller.core.records import values
-from controller.core.records.replicas import PoolCount, format_counts, parse_counts
+from controller.core.autoscale.replicas import PoolCount, format_counts, parse_counts
+from controller.core.model import tag_values, tags
+from controller.core.model.autoscale import Override, Peak, State
 from tests.cli.command_line import Shell
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import SIZES, template
@@ -89,7 +88,7 @@ def test_tag_keeps_any_text(reason: str) -> None:
     state = State(1000, NOW, NOW, (Peak(1000, NOW), Peak(999, NOW)), override, 1000)
     entry = PoolCount(state, 1000, has_warm_pool=True).with_startups([timedelta(minutes=4)] * 20)
     text = format_counts({"e3b0": entry})
-    assert all(len(part.encode("utf-16-le")) <= 512 for part in values.split(text))
+    assert all(len(part.encode("utf-16-le")) <= 512 for part in tag_values.split(text))
     (found,) = parse_counts(text).values()
     stored = found.state.override.reason
     assert stored == reason or (len(stored) > 15 and reason.startswith(stored))
@@ -101,7 +100,7 @@ def test_many_pools_fit_the_tag() -> None:
     """Start-up times are left out before the counts of many pools exceed the parts of the tag."""
     entry = PoolCount(State(100, NOW, NOW), 100).with_startups([timedelta(minutes=4)] * 20)
     text = format_counts({f"{number:04x}": entry for number in range(20)})
-    assert len(values.split(text)) <= values.MAX_PARTS
+    assert len(tag_values.split(text)) <= tag_values.MAX_PARTS
     assert [one.count for one in parse_counts(text).values()] == [100] * 20
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.engine.daemon.pass_events import events_of
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.reconciler import reconcile_once
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from tests.harness.builders import NOW

@@ -11,7 +11,7 @@ import pytest
 
 from controller.engine.lease.fleet_lease import NoLease
 from providers.middleware import Call
-from providers.simulated.model.scenario import MetricValue
+from providers.simulated.world.scenario import MetricValue
 from tests.autoscale.sampled_daemon import (
     autoscaled,
     condition,

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.autoscale.samples import Sample, Series
+from controller.core.model.metric_samples import Sample, Series
 from controller.spec.values import Fleet, Pool
 from tests.autoscale.decisions import MINUTE
 from tests.harness.running_fleet import template, vm

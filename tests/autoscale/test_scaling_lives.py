@@ -11,8 +11,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.model import tags
-from controller.core.records import values
+from controller.core.model import tag_values, tags
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import quick, template
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
@@ -104,7 +103,7 @@ class Life:
         assert not web.plan.approval
 
     def entries(self) -> list[str]:
-        return values.joined(self.web.tags, tags.WARM).removeprefix("none").split()
+        return tag_values.joined(self.web.tags, tags.WARM).removeprefix("none").split()
 
 
 @pytest.mark.parametrize("seed", one_in(70, range(70), first=1))

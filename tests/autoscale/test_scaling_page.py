@@ -6,10 +6,10 @@ from dataclasses import replace
 from datetime import timedelta
 
 from controller.core.autoscale.decision import Cause, Decision, Need
-from controller.core.autoscale.state import Override, State
-from controller.core.report.scaling.events import count_events
-from controller.core.report.scaling.history import MAX_CHANGES, MAX_POINTS, History, with_decisions
-from controller.formats.scaling.chart import chart_of
+from controller.core.autoscale.events import count_events
+from controller.core.autoscale.history import MAX_CHANGES, MAX_POINTS, History, with_decisions
+from controller.core.model.autoscale import Override, State
+from controller.formats.views.scaling_chart import chart_of
 from tests.harness.builders import NOW
 
 HOUR = timedelta(hours=1)

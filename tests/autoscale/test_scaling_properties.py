@@ -11,8 +11,8 @@ from datetime import time
 import pytest
 
 from controller.core.autoscale.decision import Decision
-from controller.core.autoscale.samples import Sample
-from controller.core.autoscale.state import Members
+from controller.core.model.autoscale import Members
+from controller.core.model.metric_samples import Sample
 from controller.spec.values import Algorithm, Autoscale, Schedule
 from tests.autoscale.decisions import BY_BOTH, MINUTE, DecidedPool, stored
 from tests.harness.thorough import one_in

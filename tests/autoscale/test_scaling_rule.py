@@ -11,8 +11,8 @@ import pytest
 
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.decision import Cause
-from controller.core.autoscale.samples import Sample, Series
-from controller.core.autoscale.state import Members, Override, State
+from controller.core.model.autoscale import Members, Override, State
+from controller.core.model.metric_samples import Sample, Series
 from controller.spec.values import Algorithm, Autoscale, MetricTarget
 from tests.autoscale.decisions import BY_BOTH, BY_CPU, MINUTE, MONDAY, DecidedPool, names, stored
 

@@ -11,7 +11,7 @@ import pytest
 
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.decision import Decision
-from controller.core.autoscale.state import Members, Startup
+from controller.core.model.autoscale import Members, Startup
 from controller.spec.values import Autoscale, Schedule
 from tests.autoscale.decisions import MINUTE, MONDAY, DecidedPool, stored
 from tests.harness.thorough import one_in

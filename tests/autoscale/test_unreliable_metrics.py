@@ -13,12 +13,12 @@ import pytest
 
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.decision import Decision
-from controller.core.autoscale.samples import Sample
-from controller.core.autoscale.state import Members, Startup, State
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.feed import Feed, Serving
-from controller.engine.metrics.reading import MetricError, Reading
-from controller.formats.scaling.pool_scaling import PoolScaling, scaling_document
+from controller.core.model.autoscale import Members, Startup, State
+from controller.core.model.metric_samples import Sample
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.feed import Feed, Serving
+from controller.engine.metric_sources.reading import MetricError, Reading
+from controller.formats.views.pool_scaling import PoolScaling, scaling_document
 from controller.spec.values import Algorithm, Autoscale, Schedule
 from tests.autoscale.decisions import BY_CPU, MINUTE, MONDAY, DecidedPool, names, stored
 from tests.autoscale.test_scaling_fleets import MeasuredFleet

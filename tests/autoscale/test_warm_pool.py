@@ -11,17 +11,17 @@ import pytest
 
 from controller.core import guard
 from controller.core.later_steps import with_later_steps
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import Observed, Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Operate, Victim
-from controller.core.records import values, warm_pool
-from controller.core.records.warm_pool import WarmEntry, WarmStage
+from controller.core.warm_pool import record
+from controller.core.warm_pool.record import WarmEntry, WarmStage
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
 from providers.errors import Forbidden
 from providers.middleware import Middleware
-from providers.simulated.model.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -333,14 +333,14 @@ def test_full_pool_fits_its_tags(own_tags: int) -> None:
     """As many VMs as a warm pool may get can all be starting, at different times, without exceeding the free tags."""
     fleet = fleet_of(autoscale=rules(), tags={f"t{number}": "x" for number in range(own_tags)})
     observed = Observed(NOW, exists=True, members=(), locks=(), serials=Serials(90_000, 90_000))
-    number = warm_pool.capacity(fleet, observed)
+    number = record.capacity(fleet, observed)
     entries = {
         90_000 + one: WarmEntry(
             WarmStage.STARTING, was_drained=True, started_at=NOW + timedelta(minutes=one % 11)
         )
         for one in range(number)
     }
-    text = warm_pool.format_entries(entries)
-    assert warm_pool.parse_entries(text) == entries
-    assert len(values.split(text)) <= (1 if own_tags else 4)
+    text = record.format_entries(entries)
+    assert record.parse_entries(text) == entries
+    assert len(tag_values.split(text)) <= (1 if own_tags else 4)
     assert number >= (20 if own_tags else 100)

@@ -10,11 +10,11 @@ import pytest
 
 from controller.core.cost.estimate import with_cost
 from controller.core.model import tags
-from controller.core.prices.values import PricedVm, Prices
-from controller.formats.cost.views import cost_entry, cost_sentences
+from controller.core.model.prices import PricedVm, Prices
+from controller.formats.views.cost import cost_entry, cost_sentences
 from providers.base import PowerOperation, PowerState, Priority
 from providers.middleware import Middleware
-from providers.simulated.model.scenario import BadTemplate, CapacityLimit
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale

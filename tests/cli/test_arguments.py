@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import click
 import pytest
 
+from controller.cli.config.settings import settings_of
 from controller.cli.main import cli
 from controller.cli.options.durations import Seconds
-from controller.cli.options.settings import settings_of
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.web_address import web_address
 

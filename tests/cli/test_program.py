@@ -13,7 +13,7 @@ import click
 import pytest
 
 from controller.cli.main import exit_code_of
-from controller.cli.terminal.exit_codes import CommandError, Exit
+from controller.cli.output.exit_codes import CommandError, Exit
 from tests.cli.command_line import INTERRUPTIBLE, Shell
 
 pytestmark = pytest.mark.slow(seconds=0.1)

@@ -14,7 +14,7 @@ import yaml
 
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
-from providers.simulated.model.scenario import CapacityLimit, ExtensionFault
+from providers.simulated.world.scenario import CapacityLimit, ExtensionFault
 from tests.docs.spec_reference import field_paths
 from tests.harness.canaries import ENVIRONMENT, in_files, leaks, write_spec_with_secrets
 from tests.harness.fakes.arm_relay import serve_arm

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 
 _BUFFERED = {**os.environ, "PYTHONUNBUFFERED": ""}
 _FULL = "evenkeel: the output could not be written: No space left on device\n"

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.cli.main import cli
-from controller.cli.options.suggested_command import suggested_command
+from controller.cli.output.suggested_command import suggested_command
 from tests.cli.command_line import Shell
 from tests.web.state_setup import StateSetup, named_fleet
 from tests.web.test_server_option import BROKEN, serving

@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from controller.cli.main import cli
-from controller.core.capacity import spot_mix
+from controller.core.placement import spot_mix
 from controller.spec.values import Spot
 from providers.base import Priority
 from tests.harness import spread_oracle

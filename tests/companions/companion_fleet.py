@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import pytest
 
 from providers.middleware import Middleware
-from providers.simulated.companions import backup, data_collection
-from providers.simulated.model.companions import ServiceFault, ServiceProblem
+from providers.simulated import backup, data_collection
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.companions import ServiceFault, ServiceProblem
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.running_fleet import RunningFleet

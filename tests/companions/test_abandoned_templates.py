@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controller.core.model.hooks import HookResult
-from providers.simulated.model.companions import FailedProbe
+from providers.simulated.world.companions import FailedProbe
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.thorough import one_in

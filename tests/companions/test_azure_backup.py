@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from controller.core.companion_values.state import CompanionPlan, CompanionStep
-from controller.core.companions import guard
+from controller.core.guard import companions
+from controller.core.model.companions import CompanionPlan, CompanionStep
 from providers.base import TagChange
-from providers.companions.interface import BackupItem, Protect, Protection, StopProtection
-from providers.simulated.companions import backup
+from providers.companions import BackupItem, Protect, Protection, StopProtection
+from providers.simulated import backup
 from providers.simulated.provider import SimulatedProvider
 from tests.companions.companion_fleet import ARM_FIRST, BACKUP, BOTH, VAULT, CompanionFleet
 from tests.harness.running_fleet import vm
@@ -215,4 +215,4 @@ def test_guard_rejects_wrong_steps(change: Any) -> None:
     """B5: The guard rejects a stop for a VM that stays, another policy than that of the spec, and a VM of others."""
     fleet = CompanionFleet(backup=BACKUP, replicas=1)
     plan = replace(fleet.plan, companions=CompanionPlan((CompanionStep(change, "", ""),)))
-    assert guard.violations(fleet.fleet, fleet.last.observed, plan)
+    assert companions.violations(fleet.fleet, fleet.last.observed, plan)

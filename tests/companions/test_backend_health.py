@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from providers.simulated.model.companions import FailedProbe
-from providers.simulated.model.scenario import PoolFault, PoolProblem
+from providers.simulated.world.companions import FailedProbe
+from providers.simulated.world.scenario import PoolFault, PoolProblem
 from tests.companions.companion_fleet import ARM_FIRST, BOTH, CompanionFleet
 from tests.harness.running_fleet import NETWORK, NEW, OLD, quick, template, vm
 from tests.harness.thorough import one_in

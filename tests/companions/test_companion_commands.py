@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from providers.simulated.model.companions import ServiceFault, ServiceProblem
+from providers.simulated.world.companions import ServiceFault, ServiceProblem
 from tests.cli.commands.test_azure_commands import serving
 from tests.companions.companion_fleet import RULE, VAULT
 

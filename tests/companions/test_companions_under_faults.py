@@ -6,9 +6,9 @@ import pytest
 
 from controller.core.context.pending_deletions import after_clock_change
 from controller.engine.setup.replay import replay
-from providers.companions.interface import BackupItem, Protection
-from providers.simulated.companions import backup
-from providers.simulated.model.companions import FailedProbe, NatRange, ServiceFault, ServiceProblem
+from providers.companions import BackupItem, Protection
+from providers.simulated import backup
+from providers.simulated.world.companions import FailedProbe, NatRange, ServiceFault, ServiceProblem
 from tests.companions.companion_fleet import BACKUP, RULE, VAULT, CompanionFleet
 from tests.harness.running_fleet import NETWORK, NEW, OLD, quick, vm
 

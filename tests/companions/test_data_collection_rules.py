@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from providers.base import LockLevel, TagChange
-from providers.simulated.companions import data_collection
+from providers.simulated import data_collection
 from tests.companions.companion_fleet import ARM_FIRST, BOTH, RULE, CompanionFleet
 from tests.harness.running_fleet import vm
 

@@ -9,7 +9,7 @@ import pytest
 
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
-from providers.emulator.deployments.template_functions import Scope
+from providers.arm_templates.evaluation import Scope
 from providers.emulator.deployments.template_resources import parse_template
 from providers.emulator.http.emulator import Settings
 from providers.emulator.services import make_emulator

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.engine.companions.ports import read_ports
+from controller.engine.observe.nat_ports import read_ports
 from providers.errors import Rejected
-from providers.simulated.model.companions import NatRange
+from providers.simulated.world.companions import NatRange
 from tests.companions.companion_fleet import ARM_FIRST, CompanionFleet
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator
 from tests.harness.fakes.fake_arm import SentRequest

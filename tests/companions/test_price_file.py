@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.cost.load_prices import load_prices
-from controller.cli.terminal.exit_codes import CommandError
-from controller.formats.cost.views import money, source_sentence
+from controller.cli.options.load_prices import load_prices
+from controller.cli.output.exit_codes import CommandError
+from controller.formats.views.cost import money, source_sentence
 from providers.base import Priority
 from tests.companions.price_list import OTHERS, PAGES, WANTED, page, row
 

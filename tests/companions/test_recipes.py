@@ -12,7 +12,7 @@ import pytest
 
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
-from providers.emulator.deployments.template_functions import Scope
+from providers.arm_templates.evaluation import Scope
 from providers.emulator.deployments.template_resources import parse_template
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import RunningFleet, vm

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.replace.floor import Floor
+from controller.core.disruption.floor import Floor
 from tests.harness.fleet_life import FleetLife
 from tests.harness.rollout_life import RolloutLife
 from tests.harness.simulation.bugs.bug import Bug, apply_bug

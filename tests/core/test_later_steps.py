@@ -11,7 +11,7 @@ from controller.core.later_steps import _plans, with_later_steps
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.steps import Create, Delete, DeleteSet, Plan, Sweep
 from controller.core.plan import plan
-from controller.core.records.progress import Pause
+from controller.core.rollout.progress import Pause
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Process, Share, Suspension, UpdateStep
 from tests.core.cleanup.ending_fleets import DELETED, observed_fleet

@@ -10,12 +10,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from controller.core import guard
+from controller.core.model.availability import is_surely_off
 from controller.core.model.observed import Memory, Observed, Serials
-from controller.core.model.phase import is_surely_off
 from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
 from controller.core.plan import plan
-from controller.core.safety import limits
+from controller.core.protection import limits
 from controller.spec.values import Fleet
 from providers.base import Extension, Instance, ProvisioningState
 from tests.harness import invariants

@@ -15,14 +15,14 @@ import pytest
 
 from benchmarks.workloads import observed_fleet
 from controller.cli.output.plan_text import plan_text
-from controller.cli.terminal.screen import Screen
+from controller.cli.output.screen import Screen
 from controller.core.later_steps import is_complete, later_steps, with_later_steps
+from controller.core.model.availability import Answer, Phase, classify, is_normal, serves
 from controller.core.model.observed import Memory, Observed, UnavailableOffering
-from controller.core.model.phase import Answer, Phase, classify, is_normal, serves
 from controller.core.model.topology import read_topology
 from controller.core.plan import observe_context, plan
-from controller.core.report.plan_hash import plan_hash
-from controller.core.report.status import compute_status
+from controller.core.plan_hash import plan_hash
+from controller.core.status.status import compute_status
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView
 from controller.spec.values import Placement, Rebalance, ScaleIn, SizeChoice, Spot, Update

@@ -6,11 +6,13 @@ import random
 
 import pytest
 
-from controller.core.read_budget import LISTS_PER_SECOND, ReadBudget, compute_resync, list_pages
-from controller.core.schedule import (
-    Resync,
-    Urgency,
+from controller.core.requeue.read_budget import (
+    LISTS_PER_SECOND,
+    ReadBudget,
+    compute_resync,
+    list_pages,
 )
+from controller.core.requeue.schedule import Resync, Urgency
 
 
 def test_few_fleets_keep_the_resync_interval() -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.report.next_observation import LONGEST_WAIT_SECONDS
-from controller.core.schedule import (
+from controller.core.requeue.next_observation import LONGEST_WAIT_SECONDS
+from controller.core.requeue.schedule import (
     LONGEST_BACKOFF_SECONDS,
     NextPass,
     PassSummary,

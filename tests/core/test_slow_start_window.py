@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.slow_start import MOST_CREATIONS, SlowStartWindow
+from controller.core.requeue.slow_start import MOST_CREATIONS, SlowStartWindow
 
 
 def test_window_grows_and_shrinks() -> None:

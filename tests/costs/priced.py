@@ -7,7 +7,7 @@ from dataclasses import replace
 from decimal import Decimal
 from typing import Any
 
-from controller.core.prices.values import PricedVm, Prices
+from controller.core.model.prices import PricedVm, Prices
 from providers.base import Priority
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import RunningFleet

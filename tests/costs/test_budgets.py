@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
+from controller.core.acceptance.selector import parse_selector
 from controller.core.cost.policy import CostBudget, CostPolicy, PaidSize
 from controller.core.cost.usage import usage_of
-from controller.core.desired.selector import parse_selector
-from controller.engine.reconcile.reconciler import reconcile_once
-from controller.engine.services.costs import CostKeeper
-from controller.engine.services.interfaces import Services
+from controller.engine.observe.cost import CostKeeper
+from controller.engine.reconciler import reconcile_once
+from controller.engine.services import Services
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.errors import Forbidden

@@ -9,7 +9,7 @@ import pytest
 
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
-from providers.simulated.model.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit
 from tests.costs.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, PricedFleet
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale

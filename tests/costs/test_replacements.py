@@ -9,11 +9,10 @@ from typing import Any
 import pytest
 
 from controller.core.cost.record import format_record, in_pool
-from controller.core.model import tags
-from controller.core.prices.values import PricedVm
-from controller.core.records import values
+from controller.core.model import tag_values, tags
+from controller.core.model.prices import PricedVm
 from providers.base import Priority
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.costs.priced import PRICES, SMALL, PricedFleet
 from tests.harness.running_fleet import NEW, pools, quick, template, vm
 from tests.notices.test_noticed_vms import PREEMPT, SpotFleet
@@ -100,4 +99,4 @@ def test_long_record() -> None:
     """A record with too many kinds of VMs is read as it was planned, so it is not written again in each pass."""
     kinds = (in_pool(f"workers-{n}", PricedVm(SMALL, one)) for n in range(20) for one in Priority)
     text = format_record(Counter(kinds))
-    assert values.joined(values.with_value({}, tags.COST, text), tags.COST) == text != ""
+    assert tag_values.joined(tag_values.with_value({}, tags.COST, text), tags.COST) == text != ""

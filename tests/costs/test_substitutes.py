@@ -9,7 +9,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.steps import Victim
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.costs.priced import LARGE, PRICES, PricedFleet
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.thorough import THOROUGH

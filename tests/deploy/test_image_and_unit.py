@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 from tests.cli.command_line import Shell
 from tests.harness.source_files import ROOT
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 import click
 
 from controller.cli.main import cli
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

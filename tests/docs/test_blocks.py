@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.source import SourceFile

@@ -7,18 +7,23 @@ from datetime import timedelta
 
 import pytest
 
-from controller.cli.inspect import daemon_client
-from controller.core.capacity.spread import _CRITERIA
-from controller.core.desired.accepted_specs import FreezeReason
-from controller.core.model import phase, serials, tags, unavailable_offerings
-from controller.core.model.phase import FAILED_OR_EVICTED, NOT_SERVING, UNHEALTHY_PHASES, Phase
+from controller.cli.handlers import daemon_client
+from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.model import availability, serials, tags, unavailable_offerings
+from controller.core.model.availability import (
+    FAILED_OR_EVICTED,
+    NOT_SERVING,
+    UNHEALTHY_PHASES,
+    Phase,
+)
 from controller.core.model.reasons import Prevented
-from controller.core.report import next_observation
-from controller.core.safety import limits
-from controller.core.scale import batches
+from controller.core.placement.spread import _CRITERIA
+from controller.core.protection import limits
+from controller.core.requeue import next_observation
+from controller.core.scaling import batches
+from controller.engine import reconciler
 from controller.engine.audit import trail_files
 from controller.engine.daemon import last_good_specs
-from controller.engine.reconcile import reconciler
 from controller.formats.views.remedies import FROZEN, PREVENTED
 from controller.spec.values import Limits
 from controller.spec.yaml import text as text_limits
@@ -115,7 +120,7 @@ def words(time: timedelta) -> str:
         ("concepts.md", f"after {next_observation.SETTLING_SECONDS} seconds while VMs are being"),
         ("concepts.md", f"after {next_observation.ACTING_SECONDS} when the plan had steps"),
         ("concepts.md", f"otherwise after {next_observation.RESYNC_SECONDS:.0f} by default |"),
-        ("concepts.md", f"for more than {phase.CREATION_TIMEOUT.seconds // 60} minutes"),
+        ("concepts.md", f"for more than {availability.CREATION_TIMEOUT.seconds // 60} minutes"),
         (
             "concepts.md",
             f"more than {limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT} of",
@@ -154,7 +159,7 @@ def test_size_limits_are_true() -> None:
 
 def test_age_of_failed_creations() -> None:
     """The page says an hour, as the code does."""
-    assert timedelta(hours=1) == phase.MAX_FAILED_CREATION_AGE
+    assert timedelta(hours=1) == availability.MAX_FAILED_CREATION_AGE
     assert "at most an hour old" in text("vm-lifecycle.md")
 
 

@@ -13,7 +13,7 @@ import click
 import pytest
 
 from controller.cli.main import cli
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from tests.docs.pages import DOCS, ROOT, rows
 from tests.docs.proofs import names_in, proofs
 from tests.docs.spec_reference import WITHOUT_EFFECT, field_paths

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 from controller.spec import values
 from tests.docs.commands_reference import commands_reference
 from tests.docs.pages import DOCS, ROOT, rows

@@ -7,7 +7,7 @@ import dataclasses
 import pytest
 from pydantic.alias_generators import to_camel
 
-from providers.simulated.model import scenario
+from providers.simulated.world import scenario
 from tests.docs.pages import DOCS, ROOT, rows
 
 TEXT = (DOCS / "scenarios.md").read_text()

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from providers.emulator.deployments.template_functions import FUNCTION_NAMES
-from providers.emulator.resources.graph import operators, scalars
+from providers.arm_templates.evaluation import FUNCTION_NAMES
+from providers.emulator.resources import kql_operators, kql_scalars
 from tests.docs.pages import DOCS
 from tests.harness.fakes.arm_clients import Answer, Client
 from tests.providers.emulator.deployments.stories import a_group, a_module
@@ -125,12 +125,12 @@ def test_templates_page_is_current() -> None:
     """The page is up to date; EVENKEEL_UPDATE_GOLDEN=1 rewrites it."""
     text = PAGE.format(
         functions=textwrap.fill(names(FUNCTION_NAMES), 140),
-        operators=names(operators._OPERATORS),
-        comparisons=names(one for one in scalars.COMPARISONS if one[0] != "!").replace(
+        operators=names(kql_operators._OPERATORS),
+        comparisons=names(one for one in kql_scalars.COMPARISONS if one[0] != "!").replace(
             "matches", "matches regex"
         ),
-        scalars=names([*scalars.FUNCTIONS, "ago", "now", "datetime"]),
-        aggregates=names([*scalars.AGGREGATES, "count"]),
+        scalars=names([*kql_scalars.FUNCTIONS, "ago", "now", "datetime"]),
+        aggregates=names([*kql_scalars.AGGREGATES, "count"]),
         differences="\n".join(difference(*one) for one in answers(a_group())),
     )
     path = DOCS / "emulator-templates.md"

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from controller.cli.inspect.print_items import tsv_lines
+from controller.cli.handlers.print_items import tsv_lines
 from controller.formats.jsonpath import parse_template
 from controller.formats.text import json_text, time_text
 from controller.formats.yaml_text import yaml_text

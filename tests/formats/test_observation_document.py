@@ -11,7 +11,7 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.plan import plan
-from controller.engine.reconcile.observe import update_memory
+from controller.engine.observe.fleet import update_memory
 from controller.formats.documents.observation import (
     missing_fleet_error,
     observation_document,

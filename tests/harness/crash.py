@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, TypeVar
 from controller.core.model import tags
 from providers.base import Priority, ProvisioningState
 from providers.middleware import Middleware
-from providers.simulated.model.lifecycle import Phase
 from providers.simulated.world import instances
+from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from providers.base import ScaleSetRef
     from providers.middleware import Call, Change
-    from providers.simulated.model.records import InstanceRecord
     from providers.simulated.region import SimulatedRegion
+    from providers.simulated.world.records import InstanceRecord
 
 _EVICTED = frozenset({Phase.START_FAILED, Phase.DEALLOCATING, Phase.DEALLOCATED})
 T = TypeVar("T")

@@ -15,12 +15,12 @@ from dataclasses import replace
 from datetime import timedelta
 
 from controller.core import guard
+from controller.core.context import memory_updates, scale_set_tags
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.model.steps import Create, Plan, Tag
 from controller.core.plan import plan
-from controller.core.records import memory_updates, scale_set_tags
-from controller.core.scale import batches, creation_room
+from controller.core.scaling import batches, creation_room
 from controller.spec.values import (
     Limits,
     Pool,

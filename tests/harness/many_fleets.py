@@ -6,15 +6,14 @@ import asyncio
 import json
 from typing import TYPE_CHECKING, Any
 
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
-from controller.core.records import values
 from controller.core.rollout import control
-from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
-from controller.engine.reconcile.reconciler import run_pass
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
-from controller.engine.services.waves import WaveReader
+from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.observe.waves import WaveReader
+from controller.engine.reconciler import run_pass
+from controller.engine.services import Services
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import ScaleSetRequest
@@ -26,8 +25,8 @@ from tests.harness.running_fleet import OLD, SIZES, quick, template
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from controller.core.wave_values.policy import Policy
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.model.waves import Policy
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 
@@ -110,7 +109,9 @@ class ManyFleets:
         context = observe_context(fleet, seen.observed, seen.memory, clock.now)
         assert not control.refusal(context, control.Command(command))
         value = control.after_command(context, control.Command(command))
-        self.write_tags(name, values.with_value(seen.observed.scale_set.tags, tags.ROLLOUT, value))
+        self.write_tags(
+            name, tag_values.with_value(seen.observed.scale_set.tags, tags.ROLLOUT, value)
+        )
 
     def write_tags(self, name: str, new: Mapping[str, str]) -> None:
         """Replace all tags of a scale set."""

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from providers.emulator.http.emulator import Settings
 from providers.emulator.services import make_emulator
 from providers.middleware import Call, Middleware
-from providers.simulated.actions import old_sets
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated import old_sets
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world import backend_pools
+from providers.simulated.world.lifecycle import Phase
 from tests.cli.start.existing_sets import vm_model
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator

@@ -11,8 +11,8 @@ from typing import Any
 from hypothesis import strategies as st
 
 from controller.core.model import tags
+from controller.core.model.availability import depends_on_unknown_power
 from controller.core.model.observed import Member, Memory, Observed, Serials, UnavailableOffering
-from controller.core.model.phase import depends_on_unknown_power
 from controller.core.model.steps import Create, Plan
 from controller.spec.values import (
     DeletionPolicy,

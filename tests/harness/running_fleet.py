@@ -13,23 +13,23 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.model import tags
+from controller.core.disruption import marks
+from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
-from controller.core.records import marks, values
 from controller.core.rollout import control
-from controller.engine.reconcile.reconciler import run_pass
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.reconciler import run_pass
+from controller.engine.services import Services
 from controller.spec.compile import compile_specs
 from controller.spec.values import Action
 from controller.spec.yaml.source import SourceFile
 from providers import operations
 from providers.base import LockLevel, ScaleSetRequest, TrafficChange
 from providers.middleware import Call, Middleware
-from providers.simulated.model.lifecycle import Phase
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.world import backend_pools, events
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.crash import is_off
 from tests.harness.fakes.scripted_hooks import ScriptedHooks
@@ -41,11 +41,11 @@ if TYPE_CHECKING:
     from controller.core.model.disruptions import PoolRollout
     from controller.core.model.observed import Memory
     from controller.core.model.steps import Plan
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Provider
     from providers.middleware import Change
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 T = TypeVar("T")
 
@@ -216,7 +216,7 @@ class RunningFleet:
         observed = self.preview().observed
         members = [one for one in observed.members if one.name in names]
         found = marks.request(marks.read_marks(observed), members, action)
-        self.write_tags(values.with_value(self.tags, tags.LEAVING, marks.format_marks(found)))
+        self.write_tags(tag_values.with_value(self.tags, tags.LEAVING, marks.format_marks(found)))
 
     def command(self, name: str) -> None:
         """Write what ``evenkeel rollout NAME`` writes."""
@@ -224,7 +224,7 @@ class RunningFleet:
         context = observe_context(self.fleet, seen.observed, seen.memory, self.region.clock.now)
         assert not control.refusal(context, command)
         value = control.after_command(context, command)
-        self.write_tags(values.with_value(self.tags, tags.ROLLOUT, value))
+        self.write_tags(tag_values.with_value(self.tags, tags.ROLLOUT, value))
 
     def write_tags(self, new: Mapping[str, str]) -> None:
         """Replace all tags of the scale set."""
@@ -400,7 +400,7 @@ class RunningFleet:
     @property
     def marks(self) -> dict[str, marks.Mark]:
         """The marks of the VMs in ``vms``, without requests that wait for their turn."""
-        found = marks.parse_marks(values.joined(self.tags, tags.LEAVING))
+        found = marks.parse_marks(tag_values.joined(self.tags, tags.LEAVING))
         named = {vm(int(one.key)) if one.key.isdecimal() else one.key: one for one in found}
         vms = self.vms
         return {name: one for name, one in named.items() if name in vms and not one.waits}

@@ -13,16 +13,15 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from controller.core.autoscale.samples import Sample, Series
-from controller.core.autoscale.state import Override
-from controller.core.count import overrides
-from controller.core.model import tags
+from controller.core.autoscale import overrides
+from controller.core.model import tag_values, tags
+from controller.core.model.autoscale import Override
+from controller.core.model.metric_samples import Sample, Series
 from controller.core.plan import observe_context
-from controller.core.records import values
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.reconciler import run_pass
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import SIZES, RunningFleet, template
 
@@ -30,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from controller.core.autoscale.decision import Decision
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, Pool
     from providers.simulated.region import SimulatedRegion
 
@@ -116,7 +115,7 @@ class ScalingFleet(RunningFleet):
             wanted = Override(replicas, now + timedelta(minutes=minutes), "ana", "test", is_minimum)
             assert not overrides.refusal(context, pool, wanted)
         value = overrides.with_override(context, pool, wanted)[tags.REPLICAS]
-        self.write_tags(values.with_value(self.tags, tags.REPLICAS, value))
+        self.write_tags(tag_values.with_value(self.tags, tags.REPLICAS, value))
 
     def reach(self, members: int, minutes: float = 180) -> None:
         """Make passes until the fleet matches its spec with this many VMs."""
@@ -138,7 +137,7 @@ class ScalingFleet(RunningFleet):
     def recorded(self, pool: str = "") -> int | None:
         """The count of a pool in the tag."""
         key = hashlib.sha256(pool.encode()).hexdigest()[:4]
-        found = re.search(rf"{key}=(\d+)/", values.joined(self.tags, tags.REPLICAS))
+        found = re.search(rf"{key}=(\d+)/", tag_values.joined(self.tags, tags.REPLICAS))
         return int(found[1]) if found else None
 
     def _replicas(self, pool: str | None) -> list[int]:

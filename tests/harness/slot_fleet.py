@@ -12,18 +12,18 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from controller.core.model import tags
 from providers.documents import mapping_in
 from providers.middleware import Middleware
-from providers.simulated.actions import slot_resources
+from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world import attachments
 from providers.simulated.world.resources import is_disk, is_nic
-from providers.slots.resources import ResourceType
+from providers.slots import ResourceType
 from tests.harness.running_fleet import OLD, RunningFleet, quick, template
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from providers.middleware import Change
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 T = TypeVar("T")
 

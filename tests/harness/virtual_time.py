@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Coroutine
     from datetime import datetime
 
-    from providers.simulated.model.clock import VirtualClock
+    from providers.simulated.world.clock import VirtualClock
 
 T = TypeVar("T")
 

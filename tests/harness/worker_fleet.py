@@ -8,12 +8,12 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from controller.core.autoscale.samples import IDLE_FIRST
 from controller.core.model.hooks import HookPhase, HookResult
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.feed import Serving
-from controller.engine.metrics.idle_feed import IdleFeed
-from controller.engine.metrics.reading import MetricError, Reading
+from controller.core.model.metric_samples import IDLE_FIRST
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.feed import Serving
+from controller.engine.metric_sources.idle_feed import IdleFeed
+from controller.engine.metric_sources.reading import MetricError, Reading
 from tests.harness.builders import NOW
 from tests.harness.scaling_fleet import ScalingFleet
 
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
-    from controller.core.autoscale.samples import Series
     from controller.core.model.hooks import HookCall
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.model.metric_samples import Series
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, Pool
 
 _INTERVAL = timedelta(minutes=1)

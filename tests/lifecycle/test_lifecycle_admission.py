@@ -13,7 +13,7 @@ from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.reconciler import run_pass
 from controller.spec.values import Action
 from providers.base import SingleDelete
 from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, vm

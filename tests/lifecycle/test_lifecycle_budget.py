@@ -10,9 +10,9 @@ import pytest
 
 from controller.core.model.hooks import HookResult
 from controller.core.model.tags import LEAVING, REPLACES
-from controller.engine.reconcile.reconciler import apply_plan
+from controller.engine.reconciler import apply_plan
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import BadTemplate, ForeignInstance
+from providers.simulated.world.scenario import BadTemplate, ForeignInstance
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH
 

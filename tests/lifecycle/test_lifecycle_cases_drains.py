@@ -6,20 +6,19 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.model import tags
+from controller.core.disruption import marks, power
+from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.plan import observe_context
-from controller.core.records import marks, values
-from controller.core.replace import power
 from controller.spec.values import Action
 from providers.base import TagChange, TrafficChange
-from providers.simulated.model.scenario import (
+from providers.simulated.region_file import encode
+from providers.simulated.world.scenario import (
     BadTemplate,
     ForeignEdit,
     ForeignInstance,
     TemplateOutcome,
 )
-from providers.simulated.region_file import encode
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH, one_in
@@ -281,7 +280,7 @@ def record_drain(web: RunningFleet, name: str) -> None:
     member = next(one for one in seen.observed.members if one.name == name)
     assert not power.refusal(context, member, Action.DRAIN)
     found = power.marks_before_request(context, member, Action.DRAIN)
-    web.write_tags(values.with_value(web.tags, tags.LEAVING, marks.format_marks(found)))
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, marks.format_marks(found)))
 
 
 def test_recorded_drain_keeps_floor_of_pool() -> None:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.model import tags
+from controller.core.disruption import power
+from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
-from controller.core.records import values
-from controller.core.replace import power
 from controller.spec.values import Action
 from tests.harness.running_fleet import RunningFleet, pools, vm
 
@@ -107,7 +106,7 @@ def test_drained_voters_are_scaled_in() -> None:
         web.tags
         | {
             tags.LEAVING: " ".join(
-                f"{one}a/x@{values.format_time(web.region.clock.now)}" for one in (1, 2)
+                f"{one}a/x@{tag_values.format_time(web.region.clock.now)}" for one in (1, 2)
             )
         }
     )

@@ -6,12 +6,12 @@ import asyncio
 
 import pytest
 
-from controller.engine.reconcile.reconciler import apply_plan
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.reconciler import apply_plan
+from controller.engine.services import Services
 from controller.spec.values import Action
 from providers.base import InstallPatches, PowerOperation, Priority, TrafficChange
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
     CallFailure,

@@ -10,11 +10,11 @@ import pytest
 from controller.core.later_steps import with_later_steps
 from controller.core.model.hooks import HookResult
 from controller.core.model.steps import Create
-from controller.engine.reconcile.converge import converge
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.converge import converge
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.services import Services
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import BadTemplate, HealthFault
+from providers.simulated.world.scenario import BadTemplate, HealthFault
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH
 

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
-from controller.core.report.step_reasons import reasons_of
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.core.status.step_reasons import reasons_of
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.services import Services
 from providers.base import TagChange
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
     CallFailure,

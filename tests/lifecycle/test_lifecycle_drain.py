@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
-from providers.simulated.model.scenario import PoolFault, PoolProblem
+from providers.simulated.world.scenario import PoolFault, PoolProblem
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 
 pytestmark = pytest.mark.slow(seconds=0.1)

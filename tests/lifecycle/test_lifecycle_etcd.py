@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.hooks import HookResult
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.harness.fakes.etcd import START_MINUTES, EtcdGuests
 from tests.harness.running_fleet import NEW
 from tests.harness.slot_fleet import SlotFleet, with_disks

@@ -11,7 +11,7 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
-from controller.engine.reconcile.reconciler import apply_plan, run_pass
+from controller.engine.reconciler import apply_plan, run_pass
 from controller.spec.digest import FINGERPRINT_VERSIONS, fingerprints
 from controller.spec.values import Controller
 from providers.base import PowerOperation

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.candidates.table import CAUSES
+from controller.core.disruption.causes import CAUSES
 from controller.core.model.reasons import REPLACEMENTS, Reason
-from controller.core.notice_values.notice import Notices, NoticeType
+from controller.core.model.spot_notices import Notices, NoticeType
 from controller.engine.daemon.pass_events import events_of
 from controller.web.metrics import Metrics, MetricsSnapshot
 from providers.base import PowerOperation, Priority
-from providers.simulated.model.scenario import BadTemplate, CapacityLimit
 from providers.simulated.region_file import decode, encode
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.source_files import ROOT

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.reconcile.converge import Convergence, EndReason, converge
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.converge import Convergence, EndReason, converge
+from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.errors import Transient
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     BadTemplate,
     CreationFault,
     CreationOutcome,

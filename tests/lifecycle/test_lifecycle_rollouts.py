@@ -8,7 +8,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.model.tags import TEMPLATE
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
-from providers.simulated.model.scenario import BadTemplate, RefusedChange
+from providers.simulated.world.scenario import BadTemplate, RefusedChange
 from tests.harness.running_fleet import (
     DISRUPTIVE,
     IMAGE,

@@ -10,7 +10,7 @@ import pytest
 from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import SingleDelete
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,

@@ -16,11 +16,11 @@ from controller.formats.documents.observation import observation_document, read_
 from controller.formats.text import json_text
 from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete, TagChange
-from providers.simulated.actions import slot_resources
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, ZoneOutage
+from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world import attachments
-from providers.slots.resources import ResourceRequest, ResourceType
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, ZoneOutage
+from providers.slots import ResourceRequest, ResourceType
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, disks_of, with_disks
 

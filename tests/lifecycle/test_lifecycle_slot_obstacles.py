@@ -7,16 +7,15 @@ from typing import Any
 
 import pytest
 
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
-from controller.core.records import values
-from controller.core.slots import record
-from controller.core.slots.names import DiskName, Slot
+from controller.core.stateful import record
+from controller.core.stateful.names import DiskName, Slot
 from providers.errors import Rejected
-from providers.simulated.actions import slot_resources
-from providers.simulated.model.scenario import KnownSubnet
+from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
-from providers.slots.resources import ResourceRequest
+from providers.simulated.world.scenario import KnownSubnet
+from providers.slots import ResourceRequest
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
@@ -171,7 +170,7 @@ def test_record_of_a_large_fleet() -> None:
     disks = {DiskName(Slot("data", n), lun, n % 3) for n in range(1, 1001) for lun in (0, 1)}
     text = record.format_record(disks)
     observed = RunningFleet(replicas=0).last.observed
-    scale_set = replace(observed.scale_set, tags=values.with_value({}, tags.SLOTS, text))
+    scale_set = replace(observed.scale_set, tags=tag_values.with_value({}, tags.SLOTS, text))
     assert record.fits(text)
     assert record.recorded_disks(replace(observed, scale_set=scale_set)) == disks
 

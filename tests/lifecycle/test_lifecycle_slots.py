@@ -15,17 +15,17 @@ from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.steps import Create
-from controller.engine.reconcile.reconciler import apply_plan, run_pass
+from controller.engine.reconciler import apply_plan, run_pass
 from providers.base import LockLevel, SingleDelete
-from providers.simulated.model.scenario import (
+from providers.simulated.world import attachments
+from providers.simulated.world.scenario import (
     BadTemplate,
     CapacityLimit,
     CreationFault,
     CreationOutcome,
     NotOffered,
 )
-from providers.simulated.world import attachments
-from providers.slots.resources import ResourceType
+from providers.slots import ResourceType
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.running_fleet import NEW, OLD, SIZES, quick, vm

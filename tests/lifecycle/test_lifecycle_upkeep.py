@@ -10,7 +10,7 @@ import pytest
 from controller.core.model.tags import DISRUPTIONS
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
 from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, quick, vm
 
 pytestmark = pytest.mark.slow(seconds=0.1)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.report.step_reasons import reasons_of
+from controller.core.status.step_reasons import reasons_of
 from controller.formats.documents.plan_document import fleet_entry
 from controller.formats.views.plan_rows import PlanView, rows_of, totals_of
 from tests.harness.running_fleet import RunningFleet

@@ -14,7 +14,7 @@ from controller.core.model.tags import SUBSTITUTE_FOR
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.operations import PowerOperation
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, template
 from tests.harness.thorough import THOROUGH

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from controller.core.model.spot_notices import Notices, NoticeType
 from controller.core.model.tags import SUBSTITUTE_FOR
-from controller.core.notice_values.notice import Notices, NoticeType
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.harness.running_fleet import NEW, quick
 from tests.harness.thorough import THOROUGH
 from tests.lifecycle.test_zone_loss import GROW, Web

@@ -11,7 +11,7 @@ import pytest
 from controller.spec.values import Action
 from providers.base import LockLevel
 from providers.operations import SingleDelete
-from providers.simulated.model.companions import FailedProbe
+from providers.simulated.world.companions import FailedProbe
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, CONSENT, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import OLD, vm

@@ -11,7 +11,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.plan import plan
-from controller.engine.reconcile.reconciler import apply_plan, run_pass
+from controller.engine.reconciler import apply_plan, run_pass
 from controller.formats.documents.observation import observation_document, read_observation
 from controller.spec.compile import compile_specs
 from controller.spec.values import Direction
@@ -27,7 +27,7 @@ from tests.harness.thorough import THOROUGH
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from providers.middleware import Change
 
 T = TypeVar("T")

@@ -6,8 +6,8 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.autoscale.state import Override
-from controller.core.count.overrides import with_override
+from controller.core.autoscale.overrides import with_override
+from controller.core.model.autoscale import Override
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet

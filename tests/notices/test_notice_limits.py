@@ -10,10 +10,10 @@ from typing import Any, cast
 import aiohttp
 import pytest
 
-from controller.engine.notices.intake import Intake, Trust
-from controller.engine.notices.nonces import Nonces
-from controller.web.notices.routes import NoticeRoutes
+from controller.engine.spot_notices.intake import Intake, Trust
+from controller.engine.spot_notices.nonces import Nonces
 from controller.web.server import StatusServer
+from controller.web.spot_notices import NoticeRoutes
 from tests.harness.builders import NOW
 from tests.notices.stand_ins import authority_file
 

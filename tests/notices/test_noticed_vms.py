@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from controller.core.model.hooks import HookResult
-from controller.core.notice_values.notice import Notices, NoticeType
-from controller.engine.notices.inbox import Inbox
-from providers.simulated.model.scenario import CapacityLimit
+from controller.core.model.spot_notices import Notices, NoticeType
+from controller.engine.spot_notices.inbox import Inbox
+from providers.simulated.world.scenario import CapacityLimit
 from tests.autoscale.test_warm_pool import warm_fleet
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from controller.engine.notices.attestation import Attested, ProofError, verify
-from controller.engine.notices.nonces import Nonces
+from controller.engine.spot_notices.attestation import Attested, ProofError, verify
+from controller.engine.spot_notices.nonces import Nonces
 from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.thorough import THOROUGH
 from tests.notices.stand_ins import LAST_YEAR, attested, authority

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from datetime import timedelta
 
-from controller.core.notify.alerts import Alert, FleetAlerts, Kind, find_alerts
-from controller.core.notify.due import Records, after_delivery, find_due
-from controller.core.report.status import Condition, ConditionStatus
+from controller.core.status.alerts import Alert, FleetAlerts, Kind, find_alerts
+from controller.core.status.notifications import Records, after_delivery, find_due
+from controller.core.status.status import Condition, ConditionStatus
 from tests.harness.builders import NOW
 
 CLEAR = FleetAlerts("web")

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.notify.alerts import Kind, find_alerts
+from controller.core.status.alerts import Kind, find_alerts
+from controller.engine.hooks.hook_definition import HookDefinition
 from controller.engine.notifications.notifier import Notifications, Surroundings
 from controller.engine.notifications.receiver import Format, Receiver
-from controller.engine.services.document_files import DocumentFiles
-from controller.engine.services.hook_definition import HookDefinition
-from providers.simulated.model.scenario import BadTemplate
+from controller.engine.observe.document_files import DocumentFiles
+from providers.simulated.world.scenario import BadTemplate
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
 from tests.engine.daemon.test_moving_fleets import MovableLease
 from tests.harness.running_fleet import NEW, RunningFleet, quick
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from pathlib import Path
 
-    from controller.core.notify.due import Notification
+    from controller.core.status.notifications import Notification
 
 pytestmark = pytest.mark.slow(seconds=0.2)
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.core.notify.alerts import Kind
-from controller.core.notify.due import Notification, Sent, State
+from controller.core.status.alerts import Kind
+from controller.core.status.notifications import Notification, Sent, State
 from controller.engine.notifications.bodies import Sender, batches, body_of
 from controller.engine.notifications.receiver import Format
 from tests.cli.command_line import Ran, Shell

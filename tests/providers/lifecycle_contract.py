@@ -26,7 +26,7 @@ from providers.base import (
 )
 from providers.errors import Conflict, Forbidden, Locked, NotFound, ProviderError, Rejected
 from providers.images import ImageReader, ImageVersionReader
-from providers.simulated.model.scenario import Cure, PoolFault, PoolProblem, RefusedChange
+from providers.simulated.world.scenario import Cure, PoolFault, PoolProblem, RefusedChange
 from providers.traffic import TrafficControl
 from tests.providers.cloud_under_test import create_instance, create_scale_set, list_instances
 from tests.providers.region_setup import BALANCER, GALLERY_IMAGE, IMAGES, POOL, a_request, run

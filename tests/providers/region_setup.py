@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from providers.base import Instance, InstanceRequest, Priority, ScaleSetRef, ScaleSetRequest
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import Scenario
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -9,9 +9,9 @@ import pytest
 
 from providers.base import SingleDelete, TrafficChange
 from providers.errors import Conflict, NotFound, Rejected
-from providers.simulated.actions import slot_resources
+from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
-from providers.slots.resources import DiskGrowth, ResourceRequest, ResourceState, ResourceType
+from providers.slots import DiskGrowth, ResourceRequest, ResourceState, ResourceType
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.cloud_under_test import create_scale_set
 from tests.providers.region_setup import (

@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 
-from controller.core import guard_orphans
+from controller.core.acceptance.acceptance import FreezeReason
 from controller.core.cleanup import orphans
 from controller.core.companions.backup import without_member
-from controller.core.desired.acceptance import FreezeReason
-from controller.core.members import unlisted
+from controller.core.guard import cleanup
+from controller.core.lifecycle import unlisted
 from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
-from controller.engine.metrics.member_names import by_member
+from controller.engine.metric_sources.member_names import by_member
 from controller.spec.compile import compile_specs
-from controller.spec.naming.values import Naming
+from controller.spec.naming_values import Naming
 from providers import operations
 from providers.base import OrphanKind
 from tests.companions.companion_fleet import BACKUP, CompanionFleet
@@ -186,10 +186,8 @@ def test_orphans() -> None:
     seen = left.observed_with(left.a_disk())
     made = left.planned(seen, fleet)
     assert left.steps_of(made) == [f"delete {left.a_disk().name}"]
-    assert not list(guard_orphans.check(fleet, seen, made, NOW))
-    assert list(
-        guard_orphans.check(replace(fleet, name="web", naming=Naming("db")), seen, made, NOW)
-    )
+    assert not list(cleanup.check(fleet, seen, made, NOW))
+    assert list(cleanup.check(replace(fleet, name="web", naming=Naming("db")), seen, made, NOW))
     recorded = {**seen.scale_set.tags, tags.NAMING: "db-{serial}"}
     other = replace(seen, scale_set=replace(seen.scale_set, tags=recorded))
-    assert list(guard_orphans.check(fleet, other, made, NOW))
+    assert list(cleanup.check(fleet, other, made, NOW))

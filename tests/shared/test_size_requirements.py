@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.core.ahead.sizes import retiring_sizes
-from controller.engine.services.lookups import Lookups
-from providers.simulated.model.scenario import NotOffered
+from controller.core.early_warnings.sizes import retiring_sizes
+from controller.engine.observe.lookups import Lookups
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import NotOffered
 from providers.sizes import bundled_sizes
 from tests.harness.running_fleet import IMAGE, RunningFleet, quick, template
 from tests.shared.examples import compiled, example

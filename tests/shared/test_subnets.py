@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.model.reasons import Prevented
-from controller.engine.services.lookups import Lookups
+from controller.engine.observe.lookups import Lookups
 from providers.catalog import SubnetFacts
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, template, vm

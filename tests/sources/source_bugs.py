@@ -9,16 +9,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from controller.sources import git_source, plain_source, symlink_source
 from controller.sources.base import Revision, SourceErrorCode
-from controller.sources.files import plain_source, symlink_source
-from controller.sources.files.first_boot_files import read_referenced_file
-from controller.sources.files.links import links_on
-from controller.sources.files.plain_source import PlainSource
-from controller.sources.files.spec_files import read_sources
-from controller.sources.files.symlink_source import LinkSource
-from controller.sources.git import git_source
-from controller.sources.git.git_source import GitSource
+from controller.sources.first_boot_files import read_referenced_file
+from controller.sources.git_source import GitSource
+from controller.sources.links import links_on
+from controller.sources.plain_source import PlainSource
 from controller.sources.snapshots import RecordingReader, compile_revision, to_snapshot
+from controller.sources.spec_files import read_sources
+from controller.sources.symlink_source import LinkSource
 from tests.harness.simulation.bugs.bug import Bug
 from tests.sources.source_setup import (
     Repository,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from random import Random
 
-from controller.core.desired.acceptance import AcceptedSpecs
+from controller.core.acceptance.acceptance import AcceptedSpecs
 from tests.sources.source_setup import Repository, replace_link, spec, write
 
 FLEETS = tuple(f"fleet{number:02}" for number in range(12))

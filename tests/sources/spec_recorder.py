@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
-from controller.core.desired.acceptance import AcceptedSpecs
+from controller.core.acceptance.acceptance import AcceptedSpecs
 from controller.engine.daemon.spec_watcher import SpecWatcher
 from controller.engine.system.clock import WallClock
 from controller.sources.base import SpecSource

@@ -10,11 +10,11 @@ from typing import Protocol
 
 import pytest
 
-from controller.core.desired.acceptance import AcceptedSpecs
+from controller.core.acceptance.acceptance import AcceptedSpecs
 from controller.engine.setup.sources import open_source
 from controller.engine.system.clock import WallClock
 from controller.sources.base import SpecSource
-from controller.sources.files.plain_source import PlainSource
+from controller.sources.plain_source import PlainSource
 from tests.core.desired.source_readings import SpecHistory, content, fleet_named
 from tests.sources.source_writers import (
     DirectoryWriter,

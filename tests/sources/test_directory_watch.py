@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from controller.sources.base import Watched
-from controller.sources.files.plain_source import PlainSource
+from controller.sources.plain_source import PlainSource
 from controller.sources.watch import Watch
 from tests.sources.source_setup import ScriptedClock, spec, write
 

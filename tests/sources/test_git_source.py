@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from controller.sources.base import Revision, SourceErrorCode
-from controller.sources.git.command import GitResult
-from controller.sources.git.git_source import GitSource
+from controller.sources.git_command import GitResult
+from controller.sources.git_source import GitSource
 from tests.harness.source_files import ROOT
 from tests.sources.source_setup import Repository, error_of, replicas, run, snapshot, spec, write
 from tests.spec.spec_texts import WEB
@@ -263,7 +263,7 @@ def test_configured_programs_are_not_run(tmp_path: Path) -> None:
 def read_in_process(path: Path, **environment: str) -> str:
     """Read a source in a process with other environment variables, and return what it found."""
     program = (
-        "import sys; from controller.sources.git.git_source import GitSource; found = GitSource(sys.argv[1]).read();"
+        "import sys; from controller.sources.git_source import GitSource; found = GitSource(sys.argv[1]).read();"
         "print(getattr(found, 'message', None) or [one.replicas for one in found.specs.fleets])"
     )
     return run(sys.executable, "-c", program, str(path), PYTHONPATH=str(ROOT), **environment)

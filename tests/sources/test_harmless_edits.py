@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.files.plain_source import (
+from controller.sources.plain_source import (
     ONE_FILE_SHARE,
     SETTLE_SECONDS,
     STEP_SECONDS,

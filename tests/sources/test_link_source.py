@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from controller.sources.base import SourceErrorCode
-from controller.sources.files.plain_source import ROUNDS
-from controller.sources.files.symlink_source import ATTEMPTS, LinkSource, _Reading, _ResolvedPath
+from controller.sources.plain_source import ROUNDS
+from controller.sources.symlink_source import ATTEMPTS, LinkSource, _Reading, _ResolvedPath
 from tests.sources.source_setup import (
     ScriptedClock,
     error_of,

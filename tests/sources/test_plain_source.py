@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from controller.sources.base import Snapshot, SourceErrorCode, SourceReadError
-from controller.sources.files.file_cache import MAX_KEPT_SECONDS, FileCache
-from controller.sources.files.plain_source import ROUNDS, SETTLE_SECONDS, STEP_SECONDS, PlainSource
+from controller.sources.file_cache import MAX_KEPT_SECONDS, FileCache
+from controller.sources.plain_source import ROUNDS, SETTLE_SECONDS, STEP_SECONDS, PlainSource
 from tests.sources.source_setup import Repository, ScriptedClock, write
 from tests.spec.spec_texts import WEB
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from controller.engine.setup.sources import AutoSource, SourceKind, open_source
-from controller.sources.files.plain_source import PlainSource
-from controller.sources.files.symlink_source import LinkSource
-from controller.sources.git.git_source import GitSource
+from controller.sources.git_source import GitSource
+from controller.sources.plain_source import PlainSource
+from controller.sources.symlink_source import LinkSource
 from tests.sources.source_setup import (
     Repository,
     ScriptedClock,

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from controller.sources.base import SpecSource
-from controller.sources.files.plain_source import PlainSource
-from controller.sources.files.symlink_source import LinkSource
-from controller.sources.git.git_source import GitSource
+from controller.sources.git_source import GitSource
+from controller.sources.plain_source import PlainSource
+from controller.sources.symlink_source import LinkSource
 from controller.spec.compile import SpecSet
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose

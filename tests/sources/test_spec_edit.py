@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from controller.sources.files.spec_edit import edit_value, write_edit
-from controller.sources.files.spec_files import load_specs
+from controller.sources.spec_edit import edit_value, write_edit
+from controller.sources.spec_files import load_specs
 from controller.spec.values import Fleet
 from controller.spec.yaml.edit import EditError, set_value
 

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 import pytest
 
-from controller.core.desired.acceptance import AcceptedSpecs
+from controller.core.acceptance.acceptance import AcceptedSpecs
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.last_good_specs import FILE_NAME, LastGoodSpecs
 from controller.engine.daemon.spec_watcher import SpecWatcher
@@ -22,9 +22,9 @@ from controller.engine.setup.sources import open_source
 from controller.engine.system.clock import WallClock
 from controller.engine.system.host import Host
 from controller.sources.base import Revision, Snapshot, SourceReadError, SpecSource
-from controller.sources.files.plain_source import PlainSource
-from controller.sources.files.spec_files import load_specs
-from controller.sources.git.git_source import GitSource
+from controller.sources.git_source import GitSource
+from controller.sources.plain_source import PlainSource
+from controller.sources.spec_files import load_specs
 from controller.spec.compile import CompileCache
 from providers.shielding import shield
 from tests.sources.source_setup import Repository, ScriptedClock, replace_link, spec, write

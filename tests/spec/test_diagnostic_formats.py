@@ -17,8 +17,8 @@ from controller.cli.output.diagnostics import (
     summary,
     utf16_column,
 )
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Diagnostic, Severity
+from controller.spec.diagnostic import Diagnostic, Severity
+from controller.spec.error_codes import Code
 from tests.spec.spec_texts import compiled, edited
 
 LONG = "x" * 20_000

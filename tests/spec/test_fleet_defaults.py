@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.files.spec_files import load_specs
+from controller.sources.spec_files import load_specs
 from controller.spec.defaults_file import NOT_SHARED
 from controller.spec.yaml.nodes import format_path
 from tests.cli.command_line import Shell

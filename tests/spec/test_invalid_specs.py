@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.files.spec_files import load_specs
+from controller.sources.spec_files import load_specs
 from tests.spec.invalid_specs import INVALID_SPECS, InvalidSpec
 from tests.spec.spec_texts import compiled, edited
 

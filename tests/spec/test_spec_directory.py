@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.files.first_boot_files import read_referenced_file
-from controller.sources.files.reading import read_at_most
-from controller.sources.files.spec_files import load_specs, read_sources
+from controller.sources.file_reading import read_at_most
+from controller.sources.first_boot_files import read_referenced_file
+from controller.sources.spec_files import load_specs, read_sources
 from controller.spec.yaml.source import FileRefusedError, SourceFile
 from controller.spec.yaml.text import MAX_BYTES
 from tests.spec.spec_texts import WEB, edited

@@ -10,8 +10,8 @@ from typing import Any
 import jsonschema
 import pytest
 
-from controller.sources.files.spec_files import load_specs
-from controller.spec.diagnostics.codes import MEANINGS, Code
+from controller.sources.spec_files import load_specs
+from controller.spec.error_codes import MEANINGS, Code
 from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.fleet import FleetDocument
 from controller.spec.model.lookup import models_in

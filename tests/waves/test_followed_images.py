@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from controller.core.desired.selector import parse_selector
-from controller.core.wave_values.policy import Policy, Wave
-from providers.simulated.model.scenario import BadTemplate
+from controller.core.acceptance.selector import parse_selector
+from controller.core.model.waves import Policy, Wave
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import RunningFleet, quick, template
 

@@ -8,9 +8,9 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpec
-from controller.core.desired.selector import parse_selector
-from controller.core.wave_values.policy import Policy, Wave
+from controller.core.acceptance.accepted_specs import AcceptedSpec
+from controller.core.acceptance.selector import parse_selector
+from controller.core.model.waves import Policy, Wave
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
 from controller.web.pages import Pages
 from tests.harness.builders import NOW

@@ -7,14 +7,14 @@ from datetime import timedelta
 
 import pytest
 
-from controller.cli.change import quarantine_instance
+from controller.cli.handlers import quarantine
 from controller.core import guard
+from controller.core.model import tag_values
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.plan import observe_context
-from controller.core.records import values
-from controller.core.scale.deletion_check import confirm_victims
+from controller.core.scaling.deletion_check import confirm_victims
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow(seconds=0.1)
@@ -25,7 +25,7 @@ KEEPING = {"actions": ["Replace"], "graceMinutes": 1, "keepFailed": {"hours": 5}
 def _quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
     """Write what the command writes; without ``hours``, with ``--cancel``."""
     seen, tags = web.preview(), web.tags
-    request = quarantine_instance.QuarantineRequest(
+    request = quarantine.QuarantineRequest(
         paths=(),
         source=None,
         printer=None,
@@ -35,8 +35,8 @@ def _quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
         cancel=not hours,
     )
     context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
-    for tag, value in quarantine_instance.new_tags(request, context).items():
-        tags = values.with_value(tags, tag, value)
+    for tag, value in quarantine.new_tags(request, context).items():
+        tags = tag_values.with_value(tags, tag, value)
     web.write_tags(tags)
 
 

@@ -8,17 +8,17 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.desired.selector import parse_selector
+from controller.core.acceptance.selector import parse_selector
 from controller.core.model import tags
+from controller.core.model.waves import Policy, Wave
 from controller.core.plan import observe_context
-from controller.core.records.progress import parse_progress
 from controller.core.rollout import control
-from controller.core.wave_values.policy import Policy, Wave
-from controller.core.waves.overview import build_overview
-from controller.core.waves.record import Record, Status
-from controller.engine.reconcile.reconciler import run_pass
+from controller.core.rollout.progress import parse_progress
+from controller.core.rollout.wave_overview import build_overview
+from controller.core.rollout.wave_record import Record, Status
+from controller.engine.reconciler import run_pass
 from providers.errors import Transient
-from providers.simulated.model.scenario import BadTemplate
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.builders import NOW
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, quick, template

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from controller.core.desired.selector import parse_selector
-from controller.core.wave_values.policy import Policy, Wave
-from controller.engine.reconcile.other_fleets import SourcedFleet
-from controller.engine.services.waves import WaveReader
+from controller.core.acceptance.selector import parse_selector
+from controller.core.model.waves import Policy, Wave
+from controller.engine.observe.other_fleets import SourcedFleet
+from controller.engine.observe.waves import WaveReader
 from providers.errors import Transient
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, quick, template

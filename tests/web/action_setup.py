@@ -14,9 +14,9 @@ from aiohttp import ClientTimeout
 from aiohttp.test_utils import TestClient, TestServer
 
 from controller.engine.actions.daemon_actions import DaemonActions
-from controller.web.actions.action_pages import ActionPages, ActionSetup
-from controller.web.actions.identity import Access
-from controller.web.actions.offers import Offers
+from controller.web.action_offers import Offers
+from controller.web.action_pages import ActionPages, ActionSetup
+from controller.web.identity import Access
 from controller.web.server import application
 from controller.web.status_pages import StatusPages
 from tests.engine.daemon.service_setup import ServiceSetup, run_service

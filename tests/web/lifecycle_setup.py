@@ -7,13 +7,13 @@ import json
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from controller.core.desired.accepted_specs import key_of
+from controller.core.acceptance.accepted_specs import key_of
 from controller.core.later_steps import with_later_steps
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.daemon.recorder import EventRecorder
-from controller.engine.reconcile.reconciler import run_pass
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.reconciler import run_pass
+from controller.engine.services import Services
 from controller.formats.views.plan_rows import PlanView
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.steps import Plan
     from controller.engine.daemon.state_store import FleetState
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.formats.views.fleet_view import FleetView
 
 _WEB = json.dumps(documents(ROOT / "specs" / "web.yaml")[0])

@@ -8,7 +8,7 @@ from datetime import timedelta
 from functools import cache
 from typing import TYPE_CHECKING
 
-from controller.core.desired.accepted_specs import (
+from controller.core.acceptance.accepted_specs import (
     AcceptedSpec,
     AcceptedSpecs,
     Freeze,
@@ -18,7 +18,7 @@ from controller.core.desired.accepted_specs import (
 )
 from controller.engine.daemon.recorder import EventRecorder
 from controller.engine.daemon.state_store import StateStore
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.reconciler import run_pass
 from controller.spec.values import SizeChoice, Spot
 from providers.base import LockLevel
 from providers.simulated.provider import SimulatedProvider
@@ -27,7 +27,7 @@ from tests.engine.reconcile.reconcile_setup import DOCUMENT, all_passes, run
 from tests.harness.builders import D2S, NOW, REF, TEMPLATE, a_fleet, a_pool
 
 if TYPE_CHECKING:
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 REVISION = "git:4f1c2a7be0d94f6f9a3b8c5d2e1f0a9b8c7d6e5f"

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.web.actions.action_pages import TICKET_SECONDS
-from controller.web.actions.identity import Access, TokenFileError, read_tokens
+from controller.web.action_pages import TICKET_SECONDS
+from controller.web.identity import Access, TokenFileError, read_tokens
 from tests.cli.command_line import Shell
 from tests.harness.fakes.daemon_process import write_spec
 from tests.web.action_setup import ANA, BOB, Site, proxy, run_site, token_file

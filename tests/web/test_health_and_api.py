@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import aiohttp
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.engine.daemon.liveness import Liveness
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.system.clock import LoopClock
@@ -18,7 +18,7 @@ from controller.web.allowed_hosts import AllowedHosts
 from controller.web.api import api_routes, fleet_item
 from controller.web.health import health_routes
 from controller.web.server import ServerSettings, StatusServer
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     accepted_spec,

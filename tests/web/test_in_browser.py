@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.spec.values import Spot
 from tests.autoscale.sampled_daemon import autoscaled, publish_for, run_sampled
 from tests.harness.fakes.browser import Chromium, running_chromium, served, violations

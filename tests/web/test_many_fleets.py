@@ -16,9 +16,9 @@ import pytest
 from aiohttp.test_utils import TestClient, TestServer
 from prometheus_client.openmetrics.exposition import generate_latest
 
-from controller.cli.inspect.daemon_client import PAGE_ITEMS
-from controller.cli.polling.rendered_ahead import INTERVAL_SECONDS, keep_rendered, render_changed
-from controller.core.desired.accepted_specs import AcceptedSpecs, Freeze, FreezeReason
+from controller.cli.handlers.daemon_client import PAGE_ITEMS
+from controller.cli.handlers.rendered_ahead import INTERVAL_SECONDS, keep_rendered, render_changed
+from controller.core.acceptance.accepted_specs import AcceptedSpecs, Freeze, FreezeReason
 from controller.web.api import api_routes, fleet_item, instance_items
 from controller.web.fleet_pages import PAGE_FLEETS
 from controller.web.metrics import Metrics, MetricsSnapshot, metrics_routes

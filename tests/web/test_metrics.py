@@ -11,8 +11,8 @@ import pytest
 from prometheus_client.core import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
-from controller.engine.reconcile.pass_report import Incident
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.engine.pass_report import Incident
 from controller.spec.values import SizeChoice
 from controller.web.metrics import Metrics, MetricsSnapshot
 from tests.deploy.yaml_files import documents

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from controller.web.actions.offers import Offers
+from controller.web.action_offers import Offers
 from controller.web.pages import Pages
 from tests.docs.commands import mistakes
 from tests.harness.builders import NOW

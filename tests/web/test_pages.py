@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason, key_of
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason, key_of
 from controller.core.model.reasons import Prevented
-from controller.engine.reconcile.pass_report import Incident
+from controller.engine.pass_report import Incident
 from controller.formats.views.remedies import PREVENTED
 from controller.spec.values import Update
 from controller.web.fleet_cards import card_of, fleet_rows, headline

@@ -15,15 +15,15 @@ from controller.cli.output.explain_text import explain_fleet_text, explain_insta
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import plan_text
 from controller.cli.output.progress import activity
-from controller.cli.terminal.screen import Screen
-from controller.core.candidates.table import CAUSES
+from controller.cli.output.screen import Screen
 from controller.core.context.planning_context import build_context
+from controller.core.disruption import marks
+from controller.core.disruption.causes import CAUSES
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
-from controller.core.notice_values.notice import Notices, NoticeType
-from controller.core.records import marks
+from controller.core.model.spot_notices import Notices, NoticeType
 from controller.core.rollout.control import Command, after_command
 from controller.engine.daemon.pass_events import events_of
 from controller.engine.setup.replay import replay
@@ -33,7 +33,7 @@ from controller.formats.views.fleet_view import fleet_facts
 from controller.web.api import instance_items
 from controller.web.pages import Pages
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import BadTemplate
+from providers.simulated.world.scenario import BadTemplate
 from tests.engine.reconcile.reconcile_setup import run
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_metrics import metrics_of, value

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.web.actions.identity import Access
+from controller.web.identity import Access
 from tests.web.action_setup import Site, run_site, token_file
 
 if TYPE_CHECKING:

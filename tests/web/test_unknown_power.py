@@ -10,7 +10,7 @@ from controller.cli.output import get_tables
 from controller.cli.output.describe_text import describe_text
 from controller.cli.output.explain_text import explain_instance_text
 from controller.web.api import instance_items
-from providers.simulated.model.scenario import ZoneOutage
+from providers.simulated.world.scenario import ZoneOutage
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_same_facts import WIDE
 

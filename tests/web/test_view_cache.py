@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from datetime import timedelta
 
-from controller.core.desired.accepted_specs import AcceptedSpecs
+from controller.core.acceptance.accepted_specs import AcceptedSpecs
 from controller.engine.daemon.state_store import StateStore
 from controller.web.view_cache import MIN_INTERVAL_SECONDS, SharedView
 from tests.harness.builders import NOW

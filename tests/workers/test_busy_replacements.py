@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.model.availability import Phase
 from controller.core.model.hooks import HookResult
-from controller.core.model.phase import Phase
 from controller.core.model.reasons import Reason
+from controller.core.model.spot_notices import Notices, NoticeType
 from controller.core.model.steps import Delete, Operate, Victim
-from controller.core.notice_values.notice import Notices, NoticeType
 from controller.core.plan import plan
 from controller.spec.values import Action
 from providers.base import PowerOperation, ProvisioningState

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.core.gone.record import GoneRecord, format_record, parse_record
+from controller.core.lifecycle.gone_record import GoneRecord, format_record, parse_record
+from controller.core.model import tag_values
 from controller.core.model.hooks import HookPhase, HookResult
-from controller.core.records import values
 from providers import operations
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.running_fleet import RunningFleet, vm
@@ -131,5 +131,5 @@ def test_record(count: int) -> None:
     names = {*map(vm, rng.sample(range(1, 5000), count)), "db1", "old-000007"}
     text = format_record(GoneRecord("web", 5000, frozenset(names)), 5000)
     found = parse_record(text, 5000).names
-    assert len(values.split(text)) <= 2
+    assert len(tag_values.split(text)) <= 2
     assert found > names if count == 1000 else found == names

@@ -10,10 +10,10 @@ import pytest
 
 from controller.core import guard
 from controller.core.autoscale.decide import decide
-from controller.core.autoscale.state import Members, Override, State
+from controller.core.model.autoscale import Members, Override, State
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
-from providers.simulated.model.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.desired import large_removal
+from controller.core.protection import large_removal
 from controller.spec.values import Action
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of

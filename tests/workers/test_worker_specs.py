@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.spec_check import check_metrics
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.spec_check import check_metrics
 from controller.spec.compile import SpecSet
 from tests.spec.spec_texts import compiled, edited
 

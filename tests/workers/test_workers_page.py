@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
-from controller.engine.services.hook_runners import ConfiguredHooks
+from controller.engine.hooks.hook_runners import ConfiguredHooks
 from tests.autoscale.sampled_daemon import members, publish_for, run_sampled
 from tests.docs.pages import DOCS, blocks
 from tests.harness.fakes.daemon_process import write_spec

@@ -1,1 +1,1 @@
-"""The commands of ``evenkeel``: one module each, with options and help text."""
+"""The options and help of each command. Its work is in the module of the same name in ``handlers``."""

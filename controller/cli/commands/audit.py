@@ -10,10 +10,10 @@ import click
 
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.standard_output import CommandGroup
+from controller.cli.output.standard_output import CommandGroup
 
 if TYPE_CHECKING:
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
     from controller.engine.audit.hash_chain import Anchor
 
 _HELP = """Show or verify the audit trail, in which reconcile and run record all changes.
@@ -123,8 +123,8 @@ def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: 
         recorded_failures,
     )
     from controller.cli.output.history_text import deletions_text
-    from controller.engine.history.lookup import look_up
-    from controller.formats.history.deletion_facts import deletions_entry
+    from controller.engine.audit.deletion_lookup import look_up
+    from controller.formats.views.deletion_facts import deletions_entry
 
     found = examined(file, archived=True)
     for one in found.breaks:
@@ -149,7 +149,7 @@ def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: 
 @printer_options(["text", "json", "yaml"])
 def show_drift(file: Path, *, fleet: str | None, printer: Printer) -> int:
     """List the recorded drift counts. Problems of the trail are reported on stderr."""
-    from controller.cli.history.drift_history import drift_document, drift_entries, drift_text
+    from controller.cli.handlers.drift_history import drift_document, drift_entries, drift_text
     from controller.cli.output.audit_text import examined
 
     found = examined(file, archived=True)

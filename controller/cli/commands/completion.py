@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     from click.shell_completion import ShellComplete
@@ -33,7 +33,7 @@ Examples:
 @click.pass_context
 def command(context: click.Context, shell: str) -> int:
     """Print click's completion script for a shell."""
-    from controller.cli.terminal.printer import write
+    from controller.cli.output.printer import write
 
     program = context.find_root().command
     write(script_of(shell, program).rstrip("\n"))

@@ -8,10 +8,10 @@ import click
 
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.standard_output import CommandGroup
+from controller.cli.output.standard_output import CommandGroup
 
 if TYPE_CHECKING:
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Show the settings that commands use when run without options.
 
@@ -81,9 +81,9 @@ def test_notification(receiver: str, printer: Printer) -> int:
     """Send a test alert."""
     import asyncio
 
-    from controller.cli.notify.receivers import check_urls, send_test
-    from controller.cli.options.config_hooks import configured_receivers
-    from controller.cli.terminal.exit_codes import CommandError, Exit
+    from controller.cli.config.hooks import configured_receivers
+    from controller.cli.handlers.receivers import check_urls, send_test
+    from controller.cli.output.exit_codes import CommandError, Exit
 
     known = configured_receivers()
     if receiver not in known:

@@ -8,10 +8,10 @@ import click
 
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 
 if TYPE_CHECKING:
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Run a demonstration: three fleets are planned and created. One of them is
 scaled in although one of its VMs is locked, and then gets a new template in a
@@ -30,7 +30,7 @@ _EPILOG = "Exit codes: 0 success, 1 the fleets did not converge (a bug)."
 @printer_options()
 def command(printer: Printer) -> int:
     """Run the demo."""
-    from controller.cli.simulation.run_demo import Demo
+    from controller.cli.simulate.run_demo import Demo
     from controller.engine.system import event_loop
 
     converged = event_loop.run(Demo(printer).run())

@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.cost.option import prices_option
-from controller.cli.inspect.server_option import server_option
 from controller.cli.options.definitions import (
     form_option,
     printer_options,
@@ -15,11 +13,13 @@ from controller.cli.options.definitions import (
     specs_option,
 )
 from controller.cli.options.fleet_names import complete_fleets
-from controller.cli.options.history.trail_options import trail_options
 from controller.cli.options.output_format import FormType
 from controller.cli.options.parsing import read_name, read_query
+from controller.cli.options.prices import prices_option
+from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.options.trail_options import trail_options
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from controller.cli.options.output_format import Form
     from controller.cli.options.query import Query
     from controller.cli.output.get_tables import Item
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Show the details of a fleet: spec, status, conditions, SLA, blocked and
 planned changes, instances and events.
@@ -70,14 +70,14 @@ def command(  # noqa: PLR0913 -- one for each option
     """Observe one fleet and print its details."""
     as_text = form.word == "text" and query is None
     if server is not None:
-        from controller.cli.inspect.daemon_describe import describe_at
+        from controller.cli.handlers.daemon_describe import describe_at
 
         return (
             describe_at(server, name, printer)
             if as_text
             else _from_daemon(server, name, form, query, printer)
         )
-    from controller.cli.inspect.observe_fleets import observe_fleets
+    from controller.cli.handlers.observe_fleets import observe_fleets
     from controller.cli.output.describe_text import describe_text
     from controller.formats.documents.fleet_document import fleet_document
 
@@ -91,13 +91,13 @@ def command(  # noqa: PLR0913 -- one for each option
 
 
 def _from_daemon(server: str, name: str, form: Form, query: Query | None, printer: Printer) -> int:
-    from controller.cli.inspect.daemon_client import Server
+    from controller.cli.handlers.daemon_client import Server
 
     _print(Server(server).fleet(name), form, query, printer)
     return 0
 
 
 def _print(document: Item, form: Form, query: Query | None, printer: Printer) -> None:
-    from controller.cli.inspect.print_items import PrintOptions, print_document
+    from controller.cli.handlers.print_items import PrintOptions, print_document
 
     print_document(document, PrintOptions(form, query=query), printer)

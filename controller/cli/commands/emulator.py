@@ -14,15 +14,15 @@ import click
 from controller.cli.options.definitions import DEFAULT_STATE, IN_MEMORY
 from controller.cli.options.durations import Number
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES, CommandError, Exit
-from controller.cli.terminal.printer import write
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES, CommandError, Exit
+from controller.cli.output.printer import write
 
 if TYPE_CHECKING:
     import ssl
 
     from providers.emulator.hosting import LoadedRegion, RegionOptions
     from providers.emulator.http.emulator import Settings
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.scenario import Scenario
 
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 DEFAULT_PORT = 8443

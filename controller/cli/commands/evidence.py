@@ -9,11 +9,11 @@ import click
 
 from controller.cli.options.definitions import printer_options, source_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Write a support bundle for the fleets in PATH: specs and their errors,
 observation, locks, plan, conditions, events, versions, settings, and the state
@@ -64,7 +64,7 @@ def command(
     printer: Printer,
 ) -> int:
     """Observe once and write the bundle."""
-    from controller.cli.inspect.evidence_bundle import EvidenceRequest, write_evidence
+    from controller.cli.handlers.evidence import EvidenceRequest, write_evidence
 
     if audit is not None and state_dir is not None:
         raise click.UsageError("--audit cannot be combined with --state-dir")

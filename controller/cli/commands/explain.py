@@ -7,19 +7,19 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.inspect.server_option import server_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
 from controller.cli.options.fleet_names import complete_fleets, names_in
-from controller.cli.options.history.trail_options import trail_options
 from controller.cli.options.parsing import read_subject
+from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.options.trail_options import trail_options
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Explain what is planned for a fleet or an instance, and why.
 
@@ -61,14 +61,14 @@ def command(
     """Observe one fleet and explain its plan."""
     # A fleet can be called ek0605, too.
     if re.fullmatch(r"ek[0-9]{4}", subject) and subject not in names_in(paths):
-        from controller.cli.start.explain_code import explain_code, is_code
+        from controller.cli.handlers.explain_code import explain_code, is_code
 
         if server is None or is_code(subject):
             return explain_code(subject.upper(), printer)
     if server is not None:
-        from controller.cli.inspect.daemon_describe import explain_at
+        from controller.cli.handlers.daemon_describe import explain_at
 
         return explain_at(server, subject, printer)
-    from controller.cli.history.explain_instance import ExplainRequest, explain
+    from controller.cli.handlers.explain import ExplainRequest, explain
 
     return explain(ExplainRequest(subject, paths, source, printer, trail))

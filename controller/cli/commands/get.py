@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from controller.cli.inspect.server_option import server_option
 from controller.cli.options.definitions import (
     form_option,
     printer_options,
@@ -15,7 +14,6 @@ from controller.cli.options.definitions import (
 )
 from controller.cli.options.durations import Seconds
 from controller.cli.options.fleet_names import complete_fleets
-from controller.cli.options.history.trail_options import trail_options
 from controller.cli.options.output_format import FormType
 from controller.cli.options.parsing import (
     read_names,
@@ -24,8 +22,10 @@ from controller.cli.options.parsing import (
     read_selector,
     read_types,
 )
+from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES, Exit
+from controller.cli.options.trail_options import trail_options
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
 
 if TYPE_CHECKING:
     import pathlib
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.output_format import Form
     from controller.cli.options.query import Query
-    from controller.cli.terminal.printer import Printer
-    from controller.core.desired.selector import Selector
+    from controller.cli.output.printer import Printer
+    from controller.core.acceptance.selector import Selector
     from controller.formats.jsonpath import Path
 
 KINDS = ("fleets", "instances", "events")
@@ -150,8 +150,8 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Fetch the items and print them."""
-    from controller.cli.inspect.fetch_items import ViewRequest, fetch_items, fetch_pages
-    from controller.cli.inspect.print_items import PrintOptions, print_items, print_pages
+    from controller.cli.handlers.fetch_items import ViewRequest, fetch_items, fetch_pages
+    from controller.cli.handlers.print_items import PrintOptions, print_items, print_pages
 
     if types and kind != "events":
         raise click.UsageError("--types needs the kind events")
@@ -159,7 +159,7 @@ def command(  # noqa: PLR0913 -- one for each option
     request = ViewRequest(kind, names, paths, source, server, selector, types, trail, ports)
     printing = PrintOptions(form, not no_headers, sort_by, query)
     if watch:
-        from controller.cli.inspect.watch_fleets import watch_fleets
+        from controller.cli.handlers.watch_fleets import watch_fleets
 
         return watch_fleets(request, printing, printer, interval)
     if server is not None and kind == "instances" and printing.can_stream:

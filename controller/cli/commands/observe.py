@@ -8,11 +8,11 @@ import click
 
 from controller.cli.options.definitions import printer_options, source_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Print the state of the fleets in PATH as the provider reports it: VMs, locks,
 serial numbers, sizes and quotas. Nothing is changed.
@@ -31,10 +31,10 @@ Examples:
 @printer_options(["text", "json", "yaml"])
 def command(paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer) -> int:
     """Observe once and print the result."""
-    from controller.cli.inspect.observe_fleets import observe_fleets
+    from controller.cli.handlers.observe_fleets import observe_fleets
+    from controller.cli.output.columns import print_columns
     from controller.cli.output.get_tables import table
     from controller.cli.output.list_items import items_of
-    from controller.cli.terminal.columns import print_columns
 
     gathered = observe_fleets(paths, source, printer)
     if printer.output != "text":

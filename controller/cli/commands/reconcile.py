@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.change.leases import lease_options
-from controller.cli.cost.option import prices_option
+from controller.cli.handlers.leases import lease_options
 from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import (
     DEFAULT_TIMEOUT_SECONDS,
@@ -18,15 +17,16 @@ from controller.cli.options.definitions import (
     source_options,
 )
 from controller.cli.options.durations import Seconds
+from controller.cli.options.prices import prices_option
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import EXIT_CODES
+from controller.cli.output.exit_codes import EXIT_CODES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from controller.cli.change.reconcile_fleets import ReconcileRequest
+    from controller.cli.handlers.reconcile import ReconcileRequest
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _HELP = """Change the fleets in PATH to match their specs.
 
@@ -130,7 +130,7 @@ def command(
     paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer, **modes: object
 ) -> int:
     """Check the combination of options, then run the command."""
-    from controller.cli.change.reconcile_fleets import ReconcileRequest, reconcile
+    from controller.cli.handlers.reconcile import ReconcileRequest, reconcile
 
     request = ReconcileRequest(paths=paths, source=source, printer=printer, **modes)  # type: ignore[arg-type]  # click has checked
     _check(request := _applicable(request))

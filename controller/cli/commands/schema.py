@@ -7,8 +7,8 @@ import json
 import click
 
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES, Exit
-from controller.cli.terminal.printer import write
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
+from controller.cli.output.printer import write
 
 _HELP = """Print the JSON Schema of specs.
 

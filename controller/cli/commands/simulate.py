@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.cost.option import prices_option
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.durations import Number
+from controller.cli.options.prices import prices_option
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.output.printer import Printer
 
 _MOST_HOURS = 24 * 366
 _ROLLOUT_HOURS = 24 * 14
@@ -167,8 +167,8 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Run the simulation."""
-    from controller.cli.simulation.run_rollout import Edit, simulate_rollout
-    from controller.cli.simulation.run_simulation import SimulateRequest, simulate
+    from controller.cli.simulate.run_rollout import Edit, simulate_rollout
+    from controller.cli.simulate.run_simulation import SimulateRequest, simulate
 
     if earlier and base:
         raise click.UsageError("--from and --base cannot be combined")
@@ -184,11 +184,11 @@ def command(  # noqa: PLR0913 -- one for each option
         resync_seconds=_QUIET_RESYNC_SECONDS if is_quiet else resync,
     )
     if lose_zone is not None:
-        from controller.cli.simulation.zone_loss.run import simulate_zone_loss
+        from controller.cli.simulate.run_zone_loss import simulate_zone_loss
 
         return simulate_zone_loss(request, lose_zone)
     if load is not None:
-        from controller.cli.simulation.load.run_load import LoadRequest, simulate_load
+        from controller.cli.simulate.run_load import LoadRequest, simulate_load
 
         return simulate_load(request, LoadRequest(Path(load), rules, startup))
     return simulate_rollout(request, Edit(earlier, base, failing)) if rollout else simulate(request)

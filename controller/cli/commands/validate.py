@@ -9,14 +9,14 @@ import click
 from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.terminal.exit_codes import SHORT_EXIT_CODES, Exit
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import datetime
 
-    from controller.cli.inspect.load_specs import Loaded
-    from controller.cli.terminal.printer import Printer
+    from controller.cli.handlers.load_specs import Loaded
+    from controller.cli.output.printer import Printer
     from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.values import Fleet
 
@@ -62,7 +62,7 @@ def command(
     printer: Printer,
 ) -> int:
     """Compile the files, and print errors on stdout and their number on stderr."""
-    from controller.cli.inspect.load_specs import read_specs, warn_about_hooks
+    from controller.cli.handlers.load_specs import read_specs, warn_about_hooks
     from controller.cli.output.diagnostics import summary
     from controller.engine.system.clock import WallClock
     from controller.formats.views.phrases import counted
@@ -70,7 +70,7 @@ def command(
     specs = read_specs(paths, allowed_groups)
     text = _rendered(specs, form, printer)
     if effective and not specs.has_errors and form in {"text", "json"}:
-        from controller.cli.start.effective_values import print_effective
+        from controller.cli.handlers.effective_values import print_effective
 
         if specs.diagnostics:
             printer.message(_rendered(specs, "text", printer))
@@ -91,7 +91,7 @@ def _notes(fleet: Fleet, now: datetime) -> Iterator[str]:
     from providers.sizes import bundled_sizes
 
     if fleet.holds:
-        from controller.core.report.spec_name_notes import ended_protections
+        from controller.core.status.spec_name_notes import ended_protections
 
         for note in ended_protections(fleet, now).values():
             yield f"fleet {fleet.title}: {note}"
@@ -103,7 +103,7 @@ def _notes(fleet: Fleet, now: datetime) -> Iterator[str]:
     known = bundled_sizes()
     names = {one.name for pool in fleet.pools for one in pool.sizes}
     if any(known[name].retires_on for name in names & known.keys()):
-        from controller.core.ahead.sizes import retiring_sizes
+        from controller.core.early_warnings.sizes import retiring_sizes
 
         for one in retiring_sizes(fleet, known, now.date()):
             yield f"warning: fleet {fleet.title}: {one.message}"

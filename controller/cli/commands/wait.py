@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.inspect.server_option import server_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
 from controller.cli.options.durations import Seconds
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_goal, read_names, read_selector
+from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.wait_conditions import Goal
-    from controller.cli.terminal.printer import Printer
-    from controller.core.desired.selector import Selector
+    from controller.cli.output.printer import Printer
+    from controller.core.acceptance.selector import Selector
 
 DEFAULT_SECONDS = 600.0
 """Ten minutes: longer than the creation of most VMs."""
@@ -97,8 +97,8 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Wait for the condition."""
-    from controller.cli.inspect.fetch_items import ViewRequest
-    from controller.cli.inspect.wait_for_fleets import wait_for_fleets
+    from controller.cli.handlers.fetch_items import ViewRequest
+    from controller.cli.handlers.wait import wait_for_fleets
 
     request = ViewRequest("fleets", names, paths, source, server, selector)
     return wait_for_fleets(request, goal, timeout, printer)

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 import click
 
 from controller.cli.options.web_address import web_address
-from controller.cli.terminal.printer import Printer
-from controller.cli.terminal.screen import shorten
+from controller.cli.output.printer import Printer
+from controller.cli.output.screen import shorten
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

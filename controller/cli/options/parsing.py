@@ -12,7 +12,7 @@ import click
 
 from controller.cli.options.query import parse_query
 from controller.cli.options.wait_conditions import parse_goal
-from controller.core.desired.selector import Selector, parse_selector
+from controller.core.acceptance.selector import Selector, parse_selector
 from controller.formats.jsonpath import JsonPathError, parse_path
 
 if TYPE_CHECKING:

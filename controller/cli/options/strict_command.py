@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.options.settings import settings_of
-from controller.cli.terminal.standard_output import HelpAsOutput
+from controller.cli.config.settings import settings_of
+from controller.cli.output.standard_output import HelpAsOutput
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -1,1 +1,1 @@
-"""Fleets, plans and settings as text, tables, Markdown and live views."""
+"""Fleets, plans and settings as text, tables, Markdown and live views; streams and exit codes."""

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from controller.cli.terminal.exit_codes import CommandError
-from controller.core.history.records import Entry
+from controller.cli.output.exit_codes import CommandError
+from controller.core.audit.records import Entry
 from controller.engine.audit.trail_reader import verify_trail
-from controller.formats.history.deletion_facts import failure_words
 from controller.formats.redact import redact
+from controller.formats.views.deletion_facts import failure_words
 from controller.formats.views.phrases import counted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from pathlib import Path
 
-    from controller.cli.terminal.screen import Screen
+    from controller.cli.output.screen import Screen
     from controller.engine.audit.hash_chain import Anchor
     from controller.engine.audit.trail_reader import Change, TrailVerification
     from providers.base import Json

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from controller.cli.options.config_hooks import configured_metrics, configured_receivers
-from controller.cli.options.settings import setting_values
-from controller.cli.terminal.columns import print_columns
+from controller.cli.config.hooks import configured_metrics, configured_receivers
+from controller.cli.config.settings import setting_values
+from controller.cli.output.columns import print_columns
 from controller.formats.redact import redact, redact_text
 
 if TYPE_CHECKING:
@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
     import click
 
-    from controller.cli.options.config_file import Config
-    from controller.cli.options.settings import SettingValue
-    from controller.cli.terminal.screen import Screen
-    from controller.engine.services.hook_definition import HookDefinition
+    from controller.cli.config.config_file import Config
+    from controller.cli.config.settings import SettingValue
+    from controller.cli.output.screen import Screen
+    from controller.engine.hooks.hook_definition import HookDefinition
     from providers.base import Json
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.cli.options.suggested_command import shell_command
+from controller.cli.output.columns import print_columns
 from controller.cli.output.describe_text import (
     Section,
     condition_lines,
@@ -19,8 +19,8 @@ from controller.cli.output.explain_text import (
     explain_instance_text,
 )
 from controller.cli.output.history_text import deletions_text
-from controller.cli.terminal.columns import print_columns
-from controller.cli.terminal.screen import Screen
+from controller.cli.output.screen import Screen
+from controller.cli.output.suggested_command import shell_command
 from controller.formats.views.age import age, human_duration, last_seen
 from controller.web.api import fleet_view_of
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from datetime import datetime
 
-    from controller.core.history.deletions import Deletion
+    from controller.core.audit.deletions import Deletion
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from providers.base import Json
 

@@ -5,20 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.cli.options.config.loaded_fleets import paths_to_reconcile
-from controller.cli.options.suggested_command import suggested_command
+from controller.cli.config.loaded_fleets import paths_to_reconcile
+from controller.cli.output.columns import pad, print_columns
 from controller.cli.output.history_text import problem_lines
 from controller.cli.output.plan_text import approval_lines, disruption_lines, instance_lines
+from controller.cli.output.screen import Paint
+from controller.cli.output.suggested_command import suggested_command
 from controller.cli.output.zone_picture import current_rows, draw
-from controller.cli.terminal.columns import pad, print_columns
-from controller.cli.terminal.screen import Paint
+from controller.core.autoscale.counts import as_written
+from controller.core.model.events import EventReason
 from controller.core.protection.suspension import SUSPENDED_FLEET
-from controller.core.records.counts import as_written
-from controller.core.report.events import EventReason
-from controller.core.report.observed_events import failure_text, observed_events
-from controller.core.report.rollout_notes import describe_all
-from controller.formats.cost import views as costs
-from controller.formats.scaling.sentences import headline, sentences, warnings
+from controller.core.rollout.rollout_notes import describe_all
+from controller.core.status.observed_events import failure_text, observed_events
+from controller.formats.views import cost as costs
 from controller.formats.views.age import age
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import instances_of
@@ -30,15 +29,16 @@ from controller.formats.views.plan_rows import (
     rows_of,
     spread_sentence,
 )
+from controller.formats.views.scaling_sentences import headline, sentences, warnings
 from controller.spec.values import Autoscale
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from datetime import datetime
 
-    from controller.cli.terminal.screen import Screen
-    from controller.core.prices.values import PlanCost
-    from controller.core.report.status import Condition
+    from controller.cli.output.screen import Screen
+    from controller.core.model.prices import PlanCost
+    from controller.core.status.status import Condition
     from controller.formats.views.fleet_view import FleetView
     from controller.formats.views.instance_facts import InstanceFacts
     from controller.spec.values import Fleet, Pool

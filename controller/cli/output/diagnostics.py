@@ -9,17 +9,17 @@ import json
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
-from controller.cli.terminal.columns import display_width
-from controller.cli.terminal.screen import shorten
+from controller.cli.output.columns import display_width
+from controller.cli.output.screen import shorten
 from controller.formats.redact import redacted_part
-from controller.spec.diagnostics.codes import MEANINGS
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import MEANINGS
 from controller.spec.yaml.text import FORBIDDEN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from controller.spec.diagnostics.diagnostic import Diagnostic
+    from controller.spec.diagnostic import Diagnostic
     from providers.base import Json
 
 _RESET = "\x1b[0m"

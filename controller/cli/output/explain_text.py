@@ -8,8 +8,7 @@ from controller.cli.output.describe_text import pairs, scaling_lines
 from controller.cli.output.history_text import problem_pairs
 from controller.cli.output.plan_text import disruption_lines
 from controller.core.model.reasons import Reason
-from controller.core.report.rollout_notes import TAGS_LOST, has_lost_tags
-from controller.formats.history.problem_facts import problem_entry, state_words
+from controller.core.rollout.rollout_notes import TAGS_LOST, has_lost_tags
 from controller.formats.views.disruption_entries import disruption_of, lifecycle_entries
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
@@ -25,11 +24,12 @@ from controller.formats.views.plan_rows import (
     has_later_changes,
     rows_of,
 )
+from controller.formats.views.problem_facts import problem_entry, state_words
 
 if TYPE_CHECKING:
-    from controller.cli.terminal.screen import Screen
+    from controller.cli.output.screen import Screen
     from controller.core.model.steps import Plan
-    from controller.core.report.status import MemberProblem
+    from controller.core.status.status import MemberProblem
     from controller.formats.views.fleet_view import FleetView
     from controller.formats.views.instance_facts import InstanceFacts
     from controller.formats.views.plan_rows import Row

@@ -5,19 +5,19 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from controller.cli.options.suggested_command import suggested_command
-from controller.cli.terminal.columns import pad
-from controller.formats.history import deletion_facts
-from controller.formats.history.problem_facts import cause_words, state_words
+from controller.cli.output.columns import pad
+from controller.cli.output.suggested_command import suggested_command
+from controller.formats.views import deletion_facts
 from controller.formats.views.phrases import counted
+from controller.formats.views.problem_facts import cause_words, state_words
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
-    from controller.cli.terminal.screen import Screen
-    from controller.core.history.deletions import Deletion
-    from controller.core.report.status import MemberProblem
+    from controller.cli.output.screen import Screen
+    from controller.core.audit.deletions import Deletion
+    from controller.core.status.status import MemberProblem
 
 MAX_PROBLEMS = 20
 """More VMs with a problem are only counted."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.report.observed_events import observed_events
+from controller.core.status.observed_events import observed_events
 from controller.formats.documents.fleet_document import condition_entry
 from controller.formats.text import time_text
 from controller.formats.views.fleet_view import fleet_facts, instance_documents
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.cli.output.get_tables import Item
-    from controller.core.report.events import Event
+    from controller.core.model.events import Event
     from controller.formats.views.fleet_view import FleetView, UnseenFleet
     from providers.base import Json
 

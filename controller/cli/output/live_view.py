@@ -9,8 +9,8 @@ from rich.console import Console, Group
 from rich.live import Live
 from rich.text import Text
 
+from controller.cli.output.columns import pad
 from controller.cli.output.progress import fleet_progress
-from controller.cli.terminal.columns import pad
 from controller.formats.redact import redact_text
 from controller.formats.views.age import human_duration
 
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
     from datetime import datetime
 
-    from controller.cli.terminal.screen import Screen
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.cli.output.screen import Screen
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 REFRESHES_PER_SECOND = 10

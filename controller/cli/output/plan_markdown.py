@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.cli.output.screen import Screen, legible
 from controller.cli.output.zone_picture import draw, legend, planned_rows
-from controller.cli.terminal.screen import Screen, legible
-from controller.core.report.phrases import until_approved
-from controller.formats.cost import views as costs
+from controller.core.model.phrases import until_approved
+from controller.formats.views import cost as costs
 from controller.formats.views import plan_rows
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import (

@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from controller.cli.output.columns import display_width, pad
+from controller.cli.output.screen import Paint, shorten
 from controller.cli.output.zone_picture import draw, legend, planned_rows
-from controller.cli.terminal.columns import display_width, pad
-from controller.cli.terminal.screen import Paint, shorten
-from controller.core.report.phrases import until_approved
-from controller.formats.cost.views import cost_sentences, total_sentences
+from controller.core.model.phrases import until_approved
 from controller.formats.views import plan_rows
+from controller.formats.views.cost import cost_sentences, total_sentences
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import Symbol, rows_of, totals_of
 from controller.formats.views.used_resources import place_lines
@@ -22,8 +22,8 @@ from controller.formats.views.used_resources import place_lines
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from controller.cli.output.screen import Screen
     from controller.cli.output.zone_picture import DomainRow
-    from controller.cli.terminal.screen import Screen
     from controller.core.model.steps import Approval, Plan
     from controller.formats.views.plan_rows import PlanView, Row, Unplanned
 

@@ -11,15 +11,15 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from controller.cli.output.columns import pad
 from controller.cli.output.zone_picture import compact, current_rows
-from controller.cli.terminal.columns import pad
+from controller.core.context import hook_answers
+from controller.core.disruption.disruption_notes import is_watched
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
-from controller.core.records import hook_answers
-from controller.core.report.disruption_notes import is_watched
-from controller.core.report.phrases import some
-from controller.engine.reconcile.outcome import Verb
+from controller.engine.execute.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.phrases import counted
@@ -29,12 +29,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
     from datetime import datetime
 
+    from controller.cli.output.screen import Screen
     from controller.cli.output.zone_picture import DomainRow
-    from controller.cli.terminal.screen import Screen
     from controller.core.model.disruptions import Disruption
     from controller.core.model.hooks import HookAnswer
     from controller.core.model.steps import Plan
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 FIRST_REPEAT_SECONDS, MAX_REPEAT_SECONDS = 30, 600

@@ -19,8 +19,8 @@ from itertools import chain
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from controller.cli.terminal.columns import pad
-from controller.cli.terminal.screen import Paint
+from controller.cli.output.columns import pad
+from controller.cli.output.screen import Paint
 from controller.formats.views.domains import (
     NEW_KINDS,
     VmKind,
@@ -32,7 +32,7 @@ from controller.formats.views.domains import (
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from controller.cli.terminal.screen import Screen
+    from controller.cli.output.screen import Screen
     from controller.core.model.steps import Plan, SpreadReport
     from controller.formats.views.observed_fleet import ObservedFleet
 

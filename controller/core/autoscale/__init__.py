@@ -1,1 +1,1 @@
-"""How many members a pool should have: from metrics, schedules and overrides."""
+"""How many VMs a pool should have: from metrics, schedules and overrides."""

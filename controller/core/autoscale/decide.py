@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from controller.core.autoscale import off_hours, scale_in, schedules
 from controller.core.autoscale.decision import Cause, Decision, Wait
 from controller.core.autoscale.demand import TOLERANCE, Question, need_of
-from controller.core.autoscale.samples import Series
-from controller.core.autoscale.state import State
+from controller.core.model.autoscale import State
+from controller.core.model.metric_samples import Series
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from controller.core.autoscale.decision import Need, Occurrence
-    from controller.core.autoscale.state import Members
+    from controller.core.model.autoscale import Members
     from controller.spec.values import Autoscale
 
 _UNREAD = Series()

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.autoscale.samples import Sample
-    from controller.core.autoscale.state import State
+    from controller.core.model.autoscale import State
+    from controller.core.model.metric_samples import Sample
 
 
 class Cause(StrEnum):

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from controller.core.autoscale.decision import Need
 from controller.core.autoscale.learned import history_spans, learned_demand
 from controller.core.autoscale.look_ahead import TREND, expected_demand
-from controller.core.autoscale.samples import MAX_AHEAD
+from controller.core.model.metric_samples import MAX_AHEAD
 from controller.spec.values import Algorithm
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from datetime import datetime
 
-    from controller.core.autoscale.samples import Sample, Series
-    from controller.core.autoscale.state import Startup, State
+    from controller.core.model.autoscale import Startup, State
+    from controller.core.model.metric_samples import Sample, Series
     from controller.spec.values import Autoscale, MetricTarget
 
 TOLERANCE = 0.10

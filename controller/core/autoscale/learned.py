@@ -11,8 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
-    from controller.core.autoscale.samples import Sample
-    from controller.core.autoscale.state import Startup
+    from controller.core.model.autoscale import Startup
+    from controller.core.model.metric_samples import Sample
     from controller.spec.values import Autoscale
 
 _AROUND = timedelta(minutes=3)

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from controller.core.autoscale.samples import Sample, Series
-    from controller.core.autoscale.state import Startup
+    from controller.core.model.autoscale import Startup
+    from controller.core.model.metric_samples import Sample, Series
 
 TREND = timedelta(minutes=2)
 """Growth is measured over this time, so that a burst is seen early."""

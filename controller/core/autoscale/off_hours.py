@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.autoscale.decision import Occurrence
-    from controller.core.autoscale.state import State
+    from controller.core.model.autoscale import State
     from controller.spec.values import Autoscale
 
 SHORTEST = timedelta(minutes=30)

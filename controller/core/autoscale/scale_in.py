@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.decision import Wait
 from controller.core.autoscale.demand import TOLERANCE, demand_to_keep, members_for
 from controller.core.autoscale.look_ahead import reserve_for
-from controller.core.autoscale.state import Peak
+from controller.core.model.autoscale import Peak
 from controller.spec.values import Algorithm
 
 if TYPE_CHECKING:
@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
     from controller.core.autoscale.decision import Need
     from controller.core.autoscale.demand import Question
-    from controller.core.autoscale.samples import Series
-    from controller.core.autoscale.state import Members, State
+    from controller.core.model.autoscale import Members, State
+    from controller.core.model.metric_samples import Series
     from controller.spec.values import Autoscale
 
 SHORTEST_PERIOD = timedelta(minutes=15)

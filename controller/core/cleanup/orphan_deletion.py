@@ -16,9 +16,8 @@ from controller.core.cleanup.orphans import orphan_names
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Sweep
-from controller.core.protection import suspension
+from controller.core.protection import limits, suspension
 from controller.core.protection.locks import deletion_lock
-from controller.core.safety import limits
 from controller.spec.values import Process
 from providers.base import OrphanKind
 

@@ -18,7 +18,7 @@ from controller.core.cleanup import owned_by_deleted
 from controller.core.model import tags
 from controller.core.model.observed import MAX_SERIAL
 from controller.core.model.serials import member_name
-from controller.core.safety.limits import is_observe_only
+from controller.core.protection.limits import is_observe_only
 from providers.base import OrphanKind, OrphanQuery, ProvisioningState
 
 if TYPE_CHECKING:

@@ -7,17 +7,16 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup import fleet_deletion
-from controller.core.companion_values.state import CompanionStep
 from controller.core.companions import records
 from controller.core.companions.work import name_of
-from controller.core.model import tags
-from controller.core.model.phase import Phase, classify
+from controller.core.model import tag_values, tags
+from controller.core.model.availability import Phase, classify
+from controller.core.model.companions import CompanionStep
+from controller.core.model.phrases import some
 from controller.core.model.serials import serial_of
 from controller.core.protection import suspension
-from controller.core.records import values
-from controller.core.report.phrases import some
 from controller.spec.values import Process
-from providers.companions.interface import VAULTS, Protect, Protection, StopProtection, parent_of
+from providers.companions import VAULTS, Protect, Protection, StopProtection, parent_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
     from controller.core.companions.work import Work
     from controller.core.model.observed import Observed
     from controller.spec.values import Fleet
-    from providers.companions.interface import BackupItem, Vault
+    from providers.companions import BackupItem, Vault
 
 MISSING_TIME = timedelta(minutes=30)
 """How long a VM must be missing before its backups are stopped. A person may restore it under its name meanwhile."""
@@ -56,7 +55,7 @@ def plan_backups(work: Work) -> None:
     if not fleet.absent:
         serials = {serial_of(one) or 0 for one in missing}
         kept = {} if len(vaults) == len(known) else since
-        times = kept | {one: since.get(one, values.next_minute(work.now)) for one in serials}
+        times = kept | {one: since.get(one, tag_values.next_minute(work.now)) for one in serials}
         work.records[tags.BACKUP_MISSING] = records.format_missing(times)
 
 

@@ -6,14 +6,14 @@ import hashlib
 import re
 from typing import TYPE_CHECKING
 
-from controller.core.companion_values.state import CompanionStep
 from controller.core.companions import records
 from controller.core.companions.work import name_of
-from providers.companions.interface import RULES, Associate, Dissociate
+from controller.core.model.companions import CompanionStep
+from providers.companions import RULES, Associate, Dissociate
 
 if TYPE_CHECKING:
-    from controller.core.companion_values.state import Listing
     from controller.core.companions.work import Work
+    from controller.core.model.companions import Listing
 
 _NOUN = "data collection rule"
 

@@ -5,19 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.members import backend_health
+from controller.core.lifecycle import backend_health
 from controller.core.model.disruptions import Stage
+from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.report import rollout_notes
-from controller.core.report.phrases import some
-from controller.core.rollout import advance, steps
+from controller.core.rollout import advance, rollout_notes, steps
 from controller.core.rollout.failures import progress_deadline
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from controller.core.companion_values.state import CompanionMemory, PoolHealth
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.companions import CompanionMemory, PoolHealth
     from controller.core.model.disruptions import PoolRollout
     from controller.core.model.steps import Plan
 

@@ -6,19 +6,18 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.companion_values.state import CompanionPlan
 from controller.core.companions import backup, data_collection, health_notes, records
 from controller.core.companions.work import Work, name_of
-from controller.core.model import tags
-from controller.core.name_rules import record as naming
-from controller.core.records import values
-from controller.core.report.next_observation import ACTING_SECONDS
-from controller.core.report.phrases import some
-from controller.core.safety.limits import is_observe_only
+from controller.core.lifecycle import naming_record as naming
+from controller.core.model import tag_values, tags
+from controller.core.model.companions import CompanionPlan
+from controller.core.model.phrases import some
+from controller.core.protection.limits import is_observe_only
+from controller.core.requeue.next_observation import ACTING_SECONDS
 
 if TYPE_CHECKING:
-    from controller.core.companion_values.state import CompanionStep
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.companions import CompanionStep
     from controller.core.model.steps import Plan
 
 MOST_STEPS = 100
@@ -52,7 +51,7 @@ def with_companions(context: PlanningContext, plan: Plan) -> Plan:
         ),
     )
     steps = tuple(work.steps) if fleet.absent else _of_this_pass(work)
-    changed = (one for one in work.records.items() if one[1] != values.read(observed, one[0]))
+    changed = (one for one in work.records.items() if one[1] != tag_values.read(observed, one[0]))
     is_busy = bool(steps) or work.is_pending
     return replace(
         plan,

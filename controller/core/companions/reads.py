@@ -6,10 +6,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.companion_values.state import INTERVAL, Attempt, pause_after
 from controller.core.companions import backup, records
-from controller.core.safety.limits import is_observe_only
-from providers.companions.interface import (
+from controller.core.model.companions import INTERVAL, Attempt, pause_after
+from controller.core.protection.limits import is_observe_only
+from providers.companions import (
     RULES,
     VAULTS,
     Associate,
@@ -23,10 +23,10 @@ from providers.companions.interface import (
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.companion_values.state import CompanionMemory, Listing
+    from controller.core.model.companions import CompanionMemory, Listing
     from controller.core.model.observed import Observed
     from controller.spec.values import Fleet
-    from providers.companions.interface import CompanionChange, Vault
+    from providers.companions import CompanionChange, Vault
 
 _WHILE_CHANGING = timedelta(seconds=55)
 _MOST_VMS = 50

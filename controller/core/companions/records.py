@@ -10,10 +10,10 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from controller.core.model import tag_values
 from controller.core.model.serials import format_ranges, parse_ranges
 from controller.core.model.tags import BACKUP_MISSING, COMPANIONS, VALUE_LIMIT
-from controller.core.records import values
-from providers.companions.interface import RULES, VAULTS, Associate, Protect, is_id_of, parent_of
+from providers.companions import RULES, VAULTS, Associate, Protect, is_id_of, parent_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -22,17 +22,17 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Observed
     from controller.spec.values import Fleet
     from providers.base import ScaleSet
-    from providers.companions.interface import CompanionChange
+    from providers.companions import CompanionChange
 
 _KINDS = {"r": RULES, "v": VAULTS}
 _ENTRY = re.compile(r"([rv]):(?:([^/]+)/)?([^/]+)/([^/]+)")
-_GROUP = re.compile(rf"({values.TIME}):([\d,-]+)")
+_GROUP = re.compile(rf"({tag_values.TIME}):([\d,-]+)")
 
 
 def is_used(fleet: Fleet, observed: Observed) -> bool:
     """Whether a fleet has, or has had, rules or a vault."""
     return bool(
-        fleet.data_collection_rules or fleet.backup_policy or values.read(observed, COMPANIONS)
+        fleet.data_collection_rules or fleet.backup_policy or tag_values.read(observed, COMPANIONS)
     )
 
 
@@ -44,7 +44,7 @@ def wanted(fleet: Fleet) -> dict[str, str]:
 
 def recorded(fleet: Fleet, scale_set: ScaleSet | None) -> list[str]:
     """Return the recorded ids in lower case. Anything that is not the id of a rule or a vault is ignored."""
-    found, value = [], values.joined(scale_set.tags if scale_set else {}, COMPANIONS)
+    found, value = [], tag_values.joined(scale_set.tags if scale_set else {}, COMPANIONS)
     for entry in filter(None, map(_ENTRY.fullmatch, value.split())):
         kind, subscription = _KINDS[entry[1]], entry[2] or fleet.ref.subscription
         text = (
@@ -75,16 +75,16 @@ def fitting(fleet: Fleet, ids: Iterable[str]) -> dict[str, str]:
             group if subscription == fleet.ref.subscription.lower() else f"{subscription}/{group}"
         )
         entry = f"{'r' if is_id_of(RULES, one) else 'v'}:{where}/{name}"
-        if len(values.split(" ".join((*entries.values(), entry)))) <= values.MAX_PARTS:
+        if len(tag_values.split(" ".join((*entries.values(), entry)))) <= tag_values.MAX_PARTS:
             entries[one] = entry
     return entries
 
 
 def missing_since(observed: Observed, now: datetime) -> dict[int, datetime]:
     """Return since when each VM has not existed, by its serial number."""
-    groups = filter(None, map(_GROUP.fullmatch, values.read(observed, BACKUP_MISSING).split()))
+    groups = filter(None, map(_GROUP.fullmatch, tag_values.read(observed, BACKUP_MISSING).split()))
     return {
-        serial: values.not_later(values.parse_time(group[1]), now) or now
+        serial: tag_values.not_later(tag_values.parse_time(group[1]), now) or now
         for group in groups
         for serial in parse_ranges(group[2].replace(",", " "))
     }
@@ -94,7 +94,7 @@ def format_missing(since: Mapping[int, datetime]) -> str:
     """Format these times, the oldest first. Those that do not fit into one tag are recorded when there is room."""
     text = ""
     for moment in sorted(set(since.values())):
-        head = f"{text} {values.format_time(moment)}:"
+        head = f"{text} {tag_values.format_time(moment)}:"
         serials = (serial for serial, one in since.items() if one == moment)
         if ranges := format_ranges(serials, max(0, VALUE_LIMIT - len(head))):
             text = head + ranges.replace(" ", ",")

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import LEAVING, Phase, classify
+from controller.core.model.availability import LEAVING, Phase, classify
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.companion_values.state import CompanionMemory, CompanionStep, Listing
+    from controller.core.model.companions import CompanionMemory, CompanionStep, Listing
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet

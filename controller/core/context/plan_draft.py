@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.capacity.placement import PlacementResult
     from controller.core.model.disruptions import Disruption, MigrationProgress
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import MemberDrift, Step, Victim
+    from controller.core.placement.placement import PlacementResult
     from controller.spec.values import Pool
 
 

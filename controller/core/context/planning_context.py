@@ -8,10 +8,12 @@ from functools import wraps
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.capacity.spread import Cell, Layout
+from controller.core.autoscale.counts import with_counts
 from controller.core.context import pending_deletions
+from controller.core.disruption import marks
+from controller.core.disruption.pace import read_pace
 from controller.core.model import existing_set, serials, unavailable_offerings
-from controller.core.model.phase import (
+from controller.core.model.availability import (
     FAILED_OR_EVICTED,
     LEAVING,
     UNHEALTHY_PHASES,
@@ -24,21 +26,19 @@ from controller.core.model.phase import (
 from controller.core.model.pools import assign_pools
 from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
+from controller.core.placement.spread import Cell, Layout
 from controller.core.protection import deletion_blockers
-from controller.core.records import marks
-from controller.core.records.counts import with_counts
-from controller.core.records.pace import read_pace
 from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
     from datetime import datetime
 
+    from controller.core.disruption.marks import Mark
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
     from controller.core.protection.deletion_blockers import DeletionBlockers
-    from controller.core.records.marks import Mark
     from controller.spec.values import Fleet, Pool, PoolVersion
 
 _Result = TypeVar("_Result")

@@ -1,1 +1,1 @@
-"""What a fleet costs before and after a plan."""
+"""What a fleet costs before and after a plan, and what its cost limits allow."""

@@ -7,18 +7,19 @@ from dataclasses import replace
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from controller.core.capacity import spot_mix
+from controller.core.autoscale.counts import with_counts
+from controller.core.model import tag_values
+from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.phase import Phase, classify, is_surely_off
 from controller.core.model.pools import assign_pools
+from controller.core.model.prices import Cost, PlanCost, PricedVm
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create, Delete, Operate
 from controller.core.model.tags import WARM
-from controller.core.prices.values import Cost, PlanCost, PricedVm
-from controller.core.records import values, warm_pool
-from controller.core.records.counts import with_counts
-from controller.core.records.warm_pool import WarmStage
+from controller.core.placement import spot_mix
+from controller.core.warm_pool import record
+from controller.core.warm_pool.record import WarmStage
 from controller.spec.values import Action
 from providers.base import PowerState, Priority
 from providers.documents import mapping_in
@@ -28,8 +29,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
+    from controller.core.model.prices import Prices
     from controller.core.model.steps import Plan
-    from controller.core.prices.values import Prices
     from controller.spec.values import Fleet, Pool
     from providers.base import Document
 
@@ -134,7 +135,7 @@ def _warm_after(fleet: Fleet, observed: Observed, plan: Plan) -> dict[str, Price
     if not (is_wanted or fleet.scale_in.deallocates):
         return {}
     pools, known = {pool.name: pool for pool in fleet.pools}, _managed(fleet, observed)
-    listed = warm_pool.parse_entries(dict(plan.records).get(WARM, values.read(observed, WARM)))
+    listed = record.parse_entries(dict(plan.records).get(WARM, tag_values.read(observed, WARM)))
     staying = {serial for serial, one in listed.items() if one.stage is not WarmStage.STARTING}
     warm = {one.name for one in observed.warm if serial_of(one.name) in staying}
     for step in (*plan.steps, *plan.later):

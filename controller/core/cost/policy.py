@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from decimal import Decimal
 
-    from controller.core.desired.selector import Selector
+    from controller.core.acceptance.selector import Selector
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,8 +9,8 @@ import re
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
-from controller.core.prices.values import PricedVm
-from controller.core.records import values
+from controller.core.model import tag_values
+from controller.core.model.prices import PricedVm
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -47,4 +47,4 @@ def format_record(allowed: Mapping[PoolVm, int]) -> str:
         for (pool, vm), count in sorted(allowed.items())
         if count > 0
     )
-    return " ".join(values.split(text)[: values.MAX_PARTS])
+    return " ".join(tag_values.split(text)[: tag_values.MAX_PARTS])

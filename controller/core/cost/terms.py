@@ -7,17 +7,17 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from controller.core.capacity.offerings import PoolOfferings
 from controller.core.cost import estimate
 from controller.core.cost.record import PoolVm, in_pool
 from controller.core.cost.usage import no_price
-from controller.core.records.progress import State, key_of_pool, read_progress
+from controller.core.placement.offerings import PoolOfferings
+from controller.core.rollout.progress import State, key_of_pool, read_progress
 from providers.base import Priority
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.prices.limits import CostFacts
-    from controller.core.prices.values import PricedVm
+    from controller.core.model.cost_limits import CostFacts
+    from controller.core.model.prices import PricedVm
     from controller.spec.values import Pool
 
 _NO_FILE = "no usable price file is set (--prices)"

@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.cost import estimate
 from controller.core.cost.record import parse_record
-from controller.core.model import tags
-from controller.core.prices.limits import CostFacts, CostLimit
-from controller.core.records import values
+from controller.core.model import tag_values, tags
+from controller.core.model.cost_limits import CostFacts, CostLimit
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -19,8 +18,8 @@ if TYPE_CHECKING:
 
     from controller.core.cost.policy import CostBudget, CostPolicy
     from controller.core.model.observed import Observed
+    from controller.core.model.prices import PricedVm, Prices
     from controller.core.model.steps import Plan
-    from controller.core.prices.values import PricedVm, Prices
     from controller.spec.values import Fleet
 
 
@@ -39,7 +38,7 @@ def usage_of(
     """Count the VMs that are billed or planned, or those that are recorded as allowed if these are more."""
     by_name = estimate.billed(fleet, observed)
     billed = list(by_name.values())
-    record = values.read(observed, tags.COST)
+    record = tag_values.read(observed, tags.COST)
     if plan is not None:
         pools = {pool.name: pool for pool in fleet.pools}
         billed += (estimate.vm_of(pools[one.pool], one.size, one.priority) for one in plan.creates)

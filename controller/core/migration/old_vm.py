@@ -10,23 +10,24 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context import hook_answers
+from controller.core.context.memory_updates import failure_of
+from controller.core.migration.state import lock_on
+from controller.core.model import tag_values
 from controller.core.model.disruptions import Migrate
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.records import hook_answers, values
-from controller.core.records.memory_updates import failure_of
-from controller.core.records.migration_state import lock_on
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState
-from providers.migration.interface import OldVmAction, OldVmChange
+from providers.migration import OldVmAction, OldVmChange
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from controller.core.migration.state import State
     from controller.core.model.observed import Memory
-    from controller.core.records.migration_state import State
     from controller.spec.values import Drain
-    from providers.migration.interface import OldVm
+    from providers.migration import OldVm
 
 _CHANGING = frozenset({PowerState.STARTING, PowerState.STOPPING, PowerState.DEALLOCATING})
 
@@ -109,9 +110,11 @@ class MarkedVm:
         if pools:
             return Next(self._step(OldVmAction.STOP_TRAFFIC, why, pools))
         now = self.state.now
-        since = values.not_later(self.state.marks[self.vm.name], now) or values.next_minute(now)
+        since = tag_values.not_later(self.state.marks[self.vm.name], now) or tag_values.next_minute(
+            now
+        )
         deadline = since + timedelta(minutes=drain.timeout_minutes)
-        calls = self._calls(HookPhase.DRAIN, values.format_time(since), deadline)
+        calls = self._calls(HookPhase.DRAIN, tag_values.format_time(since), deadline)
         waits = self._hook_wait(drain, calls, deadline)
         if not calls and (refused or self.vm.traffic) and now < deadline:
             waits = Blocked(

@@ -1,1 +1,1 @@
-"""Data of the planner: observations, VM phases, tags, serial numbers, and the steps of a plan."""
+"""The values of the planner: observations, the availability of a VM, tags, memory, and the steps of a plan."""

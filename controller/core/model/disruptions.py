@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.reasons import Blocked
     from controller.spec.values import Action
-    from providers.migration.interface import OldVmAction, OldVmChange
+    from providers.migration import OldVmAction, OldVmChange
 
 _OPTIONAL = frozenset({Reason.MAINTENANCE, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from controller.core.model.phase import is_normal
+from controller.core.model.availability import is_normal
 from controller.core.model.tags import (
     ADOPTED,
     QUARANTINE,
@@ -20,18 +20,18 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from datetime import datetime, timedelta
 
-    from controller.core.autoscale.samples import Series
-    from controller.core.companion_values.state import CompanionMemory
+    from controller.core.model.availability import Phase
+    from controller.core.model.companions import CompanionMemory
+    from controller.core.model.cost_limits import CostFacts
     from controller.core.model.hooks import HookAnswer
-    from controller.core.model.phase import Phase
+    from controller.core.model.metric_samples import Series
     from controller.core.model.reasons import Blocked, Prevented
-    from controller.core.notice_values.notice import Notices
-    from controller.core.prices.limits import CostFacts
-    from controller.core.wave_values.policy import Policy
+    from controller.core.model.spot_notices import Notices
+    from controller.core.model.waves import Policy
     from controller.spec.values import Action, Fleet, Hold, PoolVersion, Template
     from providers.base import Catalog, Instance, Lock, OrphanedResource, Priority, ScaleSet
-    from providers.migration.interface import OldSet
-    from providers.slots.resources import SlotResource
+    from providers.migration import OldSet
+    from providers.slots import SlotResource
 
 
 _Result = TypeVar("_Result")

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import (
+from controller.core.model.availability import (
     FAILED_OR_EVICTED,
     Answer,
     Phase,

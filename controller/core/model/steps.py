@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.core.companion_values.state import CompanionPlan
 from controller.core.model import disruptions
+from controller.core.model.companions import CompanionPlan
 from controller.core.model.disruptions import Migrate
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 
@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 
     from controller.core.model.disruptions import Disruption, MigrationProgress, PoolRollout
     from controller.core.model.hooks import HookCall
-    from controller.core.prices.values import PlanCost
+    from controller.core.model.prices import PlanCost
     from controller.spec.values import Action
     from providers.base import Operation, Priority
-    from providers.slots.resources import DiskGrowth, ResourceRequest
+    from providers.slots import DiskGrowth, ResourceRequest
 
 FieldDrift: TypeAlias = disruptions.FieldDrift
 MemberDrift: TypeAlias = disruptions.MemberDrift

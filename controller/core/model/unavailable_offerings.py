@@ -13,8 +13,8 @@ from datetime import UTC, datetime, timedelta
 from math import ceil
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.phase import CREATION_TIMEOUT, Phase, classify
 from controller.core.model.tags import PLACE, VALUE_LIMIT
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import PowerState, Priority, ProvisioningState

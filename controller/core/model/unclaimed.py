@@ -11,7 +11,7 @@ import re
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
-from controller.core.model.phase import Phase, classify
+from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.snapshots import is_copy
 

@@ -1,1 +1,1 @@
-"""What protects single VMs from deletion: locks, holds, protection policies, suspensions."""
+"""What a plan must not do: locks, holds, suspensions, approvals, quorum, limits."""

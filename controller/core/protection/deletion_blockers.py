@@ -13,7 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import HOLD, parse_hold
 from controller.core.protection import suspension
 from controller.core.protection.locks import MemberLocks, describe_scope, scale_set_deletion_lock
-from controller.core.slots.names import disk_named, nic_slot
+from controller.core.stateful.names import disk_named, nic_slot
 from controller.spec.values import Process
 
 if TYPE_CHECKING:

@@ -8,10 +8,15 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context import memory_updates
 from controller.core.context.planning_context import once_per_context
+from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
-from controller.core.records import memory_updates, values, versions
-from controller.core.records.progress import (
+from controller.core.protection import limits
+from controller.core.rollout import edits, failures, members, steps, versions
+from controller.core.rollout.followed_images import after_versions, without_following
+from controller.core.rollout.followed_images import new_tag_value as images_value
+from controller.core.rollout.progress import (
     IMAGE_VERSION,
     Pause,
     State,
@@ -19,12 +24,8 @@ from controller.core.records.progress import (
     key_of_pool,
     read_progress,
 )
-from controller.core.rollout import edits, failures, members, steps
-from controller.core.rollout.followed_images import after_versions, without_following
-from controller.core.rollout.followed_images import new_tag_value as images_value
-from controller.core.safety import limits
-from controller.core.waves.turn import decide
-from controller.core.waves.turn import new_tag_value as wave_value
+from controller.core.rollout.wave_turn import decide
+from controller.core.rollout.wave_turn import new_tag_value as wave_value
 from controller.spec.values import Action, ReplacePolicy
 
 if TYPE_CHECKING:
@@ -32,8 +33,8 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import FailedRequest, Member
-    from controller.core.records.progress import Progress
-    from controller.core.waves.turn import Turn
+    from controller.core.rollout.progress import Progress
+    from controller.core.rollout.wave_turn import Turn
     from controller.spec.values import Pool
 
 
@@ -61,7 +62,7 @@ def _with_turn(context: PlanningContext) -> tuple[Mapping[str, Progress], Turn |
         recorded = after_versions(context, recorded)
     elif any(one.is_followed and one.state is State.ROLLED_BACK for one in recorded.values()):
         recorded = without_following(context, recorded)
-    if not (recorded and (context.observed.waves or values.read(context.observed, WAVE))):
+    if not (recorded and (context.observed.waves or tag_values.read(context.observed, WAVE))):
         return recorded, None
     return recorded, decide(context, recorded)
 
@@ -75,7 +76,7 @@ def new_records(context: PlanningContext) -> Iterator[tuple[str, str]]:
         found[WAVE] = wave_value(context, turn, advance(context))
     if context.fleet.update.image:
         found[IMAGES] = images_value(context, advance(context))
-    yield from (one for one in found.items() if one[1] != values.read(context.observed, one[0]))
+    yield from (one for one in found.items() if one[1] != tag_values.read(context.observed, one[0]))
 
 
 def is_stopped(context: PlanningContext) -> bool:
@@ -106,7 +107,7 @@ def new_tag_value(context: PlanningContext) -> str | None:
     if is_stopped(context):
         return None
     text = tag_value(context, advance(context).values())
-    return None if text == values.read(context.observed, ROLLOUT) else text
+    return None if text == tag_values.read(context.observed, ROLLOUT) else text
 
 
 def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:

@@ -6,9 +6,9 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.records.progress import Pause, Progress, State
 from controller.core.rollout import advance, edits, failures, steps
-from controller.core.waves.turn import is_waiting
+from controller.core.rollout.progress import Pause, Progress, State
+from controller.core.rollout.wave_turn import is_waiting
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext

@@ -7,12 +7,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.model.phase import Answer
+from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
-from controller.core.records import versions
-from controller.core.records.progress import Pause, Progress, State, key_of_pool, read_progress
-from controller.core.rollout import in_place, members
+from controller.core.rollout import in_place, members, versions
+from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import (
+from controller.core.model.availability import (
     Answer,
     Phase,
     classify,
@@ -17,10 +17,9 @@ from controller.core.model.phase import (
 )
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.records import versions
-from controller.core.records.progress import MAX_COUNTED, Pause, State
-from controller.core.rollout import members, outage
-from controller.core.safety import admitted, disruption_blockers
+from controller.core.protection import admitted, disruption_blockers
+from controller.core.rollout import members, outage, versions
+from controller.core.rollout.progress import MAX_COUNTED, Pause, State
 from controller.spec.values import Action, OnFailure, ReplacePolicy
 from providers.azure_errors import AllocationFailure, allocation_failure
 
@@ -30,7 +29,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool
 
 FAILED_PERCENT = 20

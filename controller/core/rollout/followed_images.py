@@ -7,13 +7,12 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES
-from controller.core.records import values, versions
-from controller.core.records.progress import IMAGE_VERSION, Progress, State, read_progress
-from controller.core.rollout import edits, failures, members
-from controller.core.waves import history, turn
-from controller.core.waves.history import Entry, Result, order
-from controller.core.workers.kept import is_switched_off
+from controller.core.rollout import edits, failures, image_history, members, versions, wave_turn
+from controller.core.rollout.image_history import Entry, Result, order
+from controller.core.rollout.progress import IMAGE_VERSION, Progress, State, read_progress
+from controller.core.scaling.kept_workers import is_switched_off
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -76,16 +75,16 @@ def _newest(context: PlanningContext, pool: Pool) -> str:
 
 def _entries(context: PlanningContext, pool: Pool) -> list[Entry]:
     """Return the recorded versions of the image of a pool, with the newest one if it is seen for the first time."""
-    image, newest = history.image_id(pool.template), _newest(context, pool)
-    stored = history.parse_history(values.read(context.observed, IMAGES), context.now)
-    found, published = history.of_image(stored, image), _published(context, pool)
+    image, newest = image_history.image_id(pool.template), _newest(context, pool)
+    stored = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    found, published = image_history.of_image(stored, image), _published(context, pool)
     if published is not None:
         found = [one for one in found if one.result is not Result.SEEN or one.version in published]
     # While the record is full, the waiting versions keep their places, or none would ever be old enough.
     has_room = sum(one.result is Result.SEEN for one in found) < MAX_ENTRIES
     if newest and has_room and all(one.version != newest for one in found):
-        found.append(Entry(image, newest, Result.SEEN, values.next_minute(context.now)))
-    return history.of_image(found, image)
+        found.append(Entry(image, newest, Result.SEEN, tag_values.next_minute(context.now)))
+    return image_history.of_image(found, image)
 
 
 def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
@@ -97,7 +96,7 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         members.good_version(context, progress),
     )
     is_edited = stored is not None and stored.edit != progress.edit
-    is_same = good is not None and history.image_id(good.template) == history.image_id(
+    is_same = good is not None and image_history.image_id(good.template) == image_history.image_id(
         pool.template
     )
     if is_same and progress.good_image and (is_edited or not progress.image):
@@ -113,7 +112,7 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int
     has_not_begun = (
         is_own
         and progress.state is State.ROLLING
-        and (is_empty or turn.is_waiting(context, progress))
+        and (is_empty or wave_turn.is_waiting(context, progress))
     )
     if has_not_begun:
         return _chosen_again(context, pool, progress, edit)
@@ -216,8 +215,8 @@ def new_tag_value(context: PlanningContext, progress: Mapping[str, Progress]) ->
     """Return the value of the tag after the rollouts have advanced."""
     by_image: dict[str, list[Pool]] = {}
     for pool in _pools(context) if progress else ():
-        by_image.setdefault(history.image_id(pool.template), []).append(pool)
-    return history.format_history(
+        by_image.setdefault(image_history.image_id(pool.template), []).append(pool)
+    return image_history.format_history(
         entry
         for pools in by_image.values()
         for entry in _trimmed(context, _with_results(context, pools, progress))
@@ -227,11 +226,13 @@ def new_tag_value(context: PlanningContext, progress: Mapping[str, Progress]) ->
 def _with_results(
     context: PlanningContext, pools: Sequence[Pool], progress: Mapping[str, Progress]
 ) -> list[Entry]:
-    image, own = history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
+    image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
     results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
     is_settled = all(
         one.state in {State.IDLE, State.DONE}
-        or not (pool.replicas or is_switched_off(context, pool) or turn.is_waiting(context, one))
+        or not (
+            pool.replicas or is_switched_off(context, pool) or wave_turn.is_waiting(context, one)
+        )
         for pool, one in zip(pools, own, strict=True)
     )
     lowest = min((one.image for one in own if one.image), key=order, default="")
@@ -240,14 +241,14 @@ def _with_results(
     found = {one.version: one for one in _entries(context, pools[0])}
     for version, result in results.items():
         if version not in found or found[version].result is not result:
-            found[version] = Entry(image, version, result, values.next_minute(context.now))
+            found[version] = Entry(image, version, result, tag_values.next_minute(context.now))
     passed = order(lowest) if is_settled else ()
     kept = (
         one
         for one in found.values()
         if one.result is not Result.SEEN or order(one.version) > passed
     )
-    return history.of_image(kept, image)
+    return image_history.of_image(kept, image)
 
 
 def _trimmed(context: PlanningContext, entries: Sequence[Entry]) -> list[Entry]:

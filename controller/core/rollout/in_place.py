@@ -9,12 +9,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.members.extensions import extensions_in
-from controller.core.model.phase import Phase, classify
+from controller.core.lifecycle.extensions import extensions_in
+from controller.core.model.availability import Phase, classify
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import TEMPLATE, VALUE_LIMIT, created_from
-from controller.core.records import versions
-from controller.core.rollout import members
+from controller.core.rollout import members, versions
 from controller.spec.values import Action, ReplacePolicy, without_spelling
 from providers.base import InstallExtension, RemoveExtension, SetUserData, TagChange
 
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool, PoolVersion, Template
     from providers.base import Operation
 

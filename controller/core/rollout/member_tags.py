@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.context.memory_updates import tags_digest
+from controller.core.disruption.marks import is_busy
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Install, Operate, Tag
 from controller.core.protection import suspension
 from controller.core.protection.locks import read_only_lock
-from controller.core.records.marks import is_busy
-from controller.core.records.memory_updates import tags_digest
 from controller.spec.values import Process
 from providers.base import ProvisioningState
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import Answer
+from controller.core.disruption import marks
+from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
-from controller.core.records import marks, versions
-from controller.core.records.progress import State
+from controller.core.rollout import versions
+from controller.core.rollout.progress import State
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool, PoolVersion
 
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.model.phase import Answer, Phase, classify
+from controller.core.disruption.pace import read_pace
+from controller.core.model import tag_values
+from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.tags import SUBSTITUTE_FOR
-from controller.core.records import values
-from controller.core.records.pace import read_pace
-from controller.core.records.progress import State
+from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import edits, members
-from controller.core.safety.disruption_blockers import is_off_on_purpose
+from controller.core.rollout.progress import State
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -171,7 +171,7 @@ def recoveries(context: PlanningContext) -> Mapping[str, datetime]:
     stored, seen = dict(read_pace(context.observed).recovered), dict(context.memory.outages)
     # The last pass that saw the outage does not tell when it ended. It counts only if the record is of an earlier one.
     return {
-        zone: values.next_minute(
+        zone: tag_values.next_minute(
             max(filter(None, (stored.get(zone, context.now), seen.get(f"domain {zone}"))))
         )
         for zone in zones

@@ -9,22 +9,21 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.calendar import windows
 from controller.core.context.planning_context import Source
-from controller.core.cost.in_plan import refuses_successors
-from controller.core.model.phase import Answer
+from controller.core.cost.planning import refuses_successors
+from controller.core.disruption import windows
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import suspension
-from controller.core.records import versions
-from controller.core.records.progress import State
-from controller.core.rollout import advance, failures, members, steps
+from controller.core.rollout import advance, failures, members, steps, versions
+from controller.core.rollout.progress import State
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool, Template
 
 

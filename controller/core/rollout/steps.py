@@ -10,16 +10,23 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.members import backend_health
+from controller.core.context import hook_answers
+from controller.core.lifecycle import backend_health
+from controller.core.model import tag_values
+from controller.core.model.availability import (
+    CREATION_TIMEOUT,
+    UNHEALTHY_PHASES,
+    Answer,
+    Phase,
+    classify,
+)
 from controller.core.model.hooks import HookCall, HookPhase
-from controller.core.model.phase import CREATION_TIMEOUT, UNHEALTHY_PHASES, Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
-from controller.core.records import hook_answers, values, versions
-from controller.core.records.progress import State
-from controller.core.rollout import in_place, members
-from controller.core.safety import disruption_blockers, limits
-from controller.core.scale import scaling
+from controller.core.protection import disruption_blockers, limits
+from controller.core.rollout import in_place, members, versions
+from controller.core.rollout.progress import State
+from controller.core.scaling import scaling
 from controller.spec.values import Action, Share, UpdateStep
 
 if TYPE_CHECKING:
@@ -28,7 +35,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool
 
 _ALL = Share(100, is_percentage=True)
@@ -223,8 +230,8 @@ def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: in
     if since is None and new < needed - (needed // _SPOT_TOLERANCE if pool.spot else 0):
         return progress
     # The tag stores minutes, and a bake time must not be cut short.
-    start = values.next_minute(context.now) if step.bake_minutes else context.now
-    since = values.not_later(since, context.now) or start.replace(second=0, microsecond=0)
+    start = tag_values.next_minute(context.now) if step.bake_minutes else context.now
+    since = tag_values.not_later(since, context.now) or start.replace(second=0, microsecond=0)
     progress = replace(progress, serving_since=since)
     end, gate = baked_at(context.fleet, progress), gate_call(context, pool, progress)
     answer = hook_answers.last_answer(context.memory, gate) if gate else None

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import Answer
+from controller.core.disruption.pace import MAX_NOT_SERVING
+from controller.core.model.availability import Answer
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
-from controller.core.records.pace import MAX_NOT_SERVING
 from controller.core.rollout import failures, outage
 
 if TYPE_CHECKING:

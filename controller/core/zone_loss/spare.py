@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.report.phrases import counted
+from controller.core.model.phrases import counted
 from controller.core.rollout import outage
 
 if TYPE_CHECKING:

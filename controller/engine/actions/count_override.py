@@ -6,9 +6,9 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.state import Override
-from controller.core.count import overrides
-from controller.core.records.values import with_value
+from controller.core.autoscale import overrides
+from controller.core.model.autoscale import Override
+from controller.core.model.tag_values import with_value
 from controller.engine.actions.proposals import ActionError
 from controller.formats.views.phrases import counted, moment
 

@@ -9,27 +9,27 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from controller.core.count.overrides import with_override
+from controller.core.autoscale.overrides import with_override
 from controller.core.later_steps import with_later_steps
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import MarkSet, Tag
 from controller.core.plan import observe_context, plan
+from controller.core.protection.approvals import is_token_of
 from controller.core.protection.deletion_blockers import hold_of
-from controller.core.safety.approvals import is_token_of
 from controller.engine.actions import count_override, spec_changes
 from controller.engine.actions.hold_tag import held_by_other, hold_problem, hold_tags
 from controller.engine.actions.proposals import ActionError, ActionName, PlanChangedError, Proposal
 from controller.engine.audit.recorded_provider import context_of, with_audit
-from controller.engine.gate.retry_after import RetryAfterMiddleware
-from controller.engine.reconcile.deletion import batch_may_run
-from controller.engine.reconcile.observe import observe_each_member
-from controller.engine.reconcile.outcome import ExecutionContext
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.execute.deletion import batch_may_run
+from controller.engine.execute.outcome import ExecutionContext
+from controller.engine.middleware.retry_after import RetryAfterMiddleware
+from controller.engine.observe.fleet import observe_each_member
+from controller.engine.reconciler import run_pass
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.phrases import moment
 from controller.formats.views.plan_rows import PlanView
 from controller.sources.base import referenced_file
-from controller.sources.files.spec_edit import (
+from controller.sources.spec_edit import (
     check_writable,
     compiled_fleet,
     edit_source,
@@ -51,8 +51,8 @@ if TYPE_CHECKING:
     from controller.engine.daemon.last_good_specs import SpecText
     from controller.engine.daemon.service import Service
     from controller.engine.daemon.state_store import FleetState
-    from controller.engine.reconcile.pass_report import PassReport
-    from controller.sources.files.spec_edit import SpecEdit
+    from controller.engine.pass_report import PassReport
+    from controller.sources.spec_edit import SpecEdit
     from controller.spec.values import Fleet
     from providers.base import Provider
 

@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.formats.views.plan_rows import PlanView
-    from controller.sources.files.spec_edit import SpecEdit
+    from controller.sources.spec_edit import SpecEdit
     from controller.spec.values import Fleet
     from providers.base import ScaleSet
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
-from controller.core.safety.approvals import is_token_of
+from controller.core.protection.approvals import is_token_of
 from controller.engine.audit.recorded_provider import AuditContext
 from controller.engine.audit.trail import TrailError
 from controller.formats.text import time_text
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from controller.engine.audit.trail import Trail
-    from controller.sources.files.spec_edit import SpecEdit
+    from controller.sources.spec_edit import SpecEdit
     from controller.spec.values import Fleet
     from controller.spec.yaml.edit import Value
     from controller.spec.yaml.nodes import Path

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from controller.core.model import tags
 from controller.core.model.snapshots import parse_serials
-from controller.core.report.step_reasons import SET, StepReason, reasons_of
+from controller.core.status.step_reasons import SET, StepReason, reasons_of
 from controller.engine.audit.approval_records import approval_record, not_given
 from controller.engine.audit.trail import TrailError
 from controller.formats.documents.companion_entries import change_entry
@@ -36,12 +36,12 @@ from providers.base import (
     TagChange,
     TrafficChange,
 )
-from providers.companions.interface import CompanionChange
+from providers.companions import CompanionChange
 from providers.correlation import Correlation, correlated
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call, Middleware
-from providers.migration.interface import OldVmChange
-from providers.slots.resources import DiskGrowth, ResourceRequest
+from providers.migration import OldVmChange
+from providers.slots import DiskGrowth, ResourceRequest
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from controller.engine.audit.approval_records import ApprovalOrigin
     from controller.engine.audit.hash_chain import Record
     from controller.engine.audit.trail import Trail
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Document, Json, Provider
     from providers.middleware import Change

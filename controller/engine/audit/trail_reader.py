@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from controller.core.history.records import OBSERVATION
+from controller.core.audit.records import OBSERVATION
 from controller.engine.audit.hash_chain import CHAIN_START, Anchor, ChainBreak, check_chain
 from controller.engine.audit.trail_files import closed_files, companion_file, read_head, read_lines
 

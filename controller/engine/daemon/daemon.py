@@ -13,8 +13,8 @@ from functools import lru_cache, partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Protocol
 
-from controller.core.desired.accepted_specs import FreezeReason
-from controller.core.schedule import NextPass, Urgency, backoff_seconds
+from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.requeue.schedule import NextPass, Urgency, backoff_seconds
 from controller.engine.daemon.work_queue import Batch, WorkQueue
 from controller.engine.daemon.worker import PASS_SECONDS, end_records, reconcile_fleet
 from controller.engine.lease.fleet_lease import may_observe
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Collection, Coroutine, Iterable, Mapping
     from typing import Any
 
-    from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs
+    from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs
     from controller.engine.daemon.work_queue import QueueEntry
     from controller.engine.daemon.worker import Dependencies
 

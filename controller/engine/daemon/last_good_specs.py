@@ -15,7 +15,7 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from controller.core.desired.acceptance import (
+from controller.core.acceptance.acceptance import (
     AcceptedSpec,
     AcceptedSpecs,
     Freeze,
@@ -25,7 +25,7 @@ from controller.core.desired.acceptance import (
 )
 from controller.core.model.tags import parse_time
 from controller.sources.base import referenced_file
-from controller.sources.files.reading import read_at_most
+from controller.sources.file_reading import read_at_most
 from controller.spec.compile import CompileCache, compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.private_files import Sync, replace_file

@@ -7,39 +7,39 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.context import hook_answers
+from controller.core.model.availability import Phase, classify
+from controller.core.model.events import Event, EventReason
 from controller.core.model.hooks import HookResult
-from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.model.tags import REPLACES
-from controller.core.records import hook_answers
-from controller.core.report.conditions import changed
-from controller.core.report.events import Event, EventReason
-from controller.core.report.observed_events import (
+from controller.core.rollout.rollout_notes import TAGS_LOST, has_lost_tags
+from controller.core.status.conditions import changed
+from controller.core.status.observed_events import (
     blocked_events,
     disruption_events,
     failure_text,
     offering_text,
     rollout_events,
 )
-from controller.core.report.rollout_notes import TAGS_LOST, has_lost_tags
-from controller.core.report.status import ConditionStatus
-from controller.core.report.step_reasons import SET, reasons_of
+from controller.core.status.status import ConditionStatus
+from controller.core.status.step_reasons import SET, reasons_of
 from controller.engine.daemon.pass_facts import reason_of
-from controller.engine.reconcile.outcome import Verb
+from controller.engine.execute.outcome import Verb
 from providers.base import PowerState, Priority
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from datetime import datetime
 
+    from controller.core.model.events import AnyReason
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
-    from controller.core.report.conditions import ConditionHistory
-    from controller.core.report.events import AnyReason
-    from controller.core.report.status import Condition
-    from controller.core.report.step_reasons import StepReason
-    from controller.engine.reconcile.outcome import Outcome
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.status.conditions import ConditionHistory
+    from controller.core.status.status import Condition
+    from controller.core.status.step_reasons import StepReason
+    from controller.engine.execute.outcome import Outcome
+    from controller.engine.pass_report import PassReport
     from providers.base import Instance
 
 _REPORTED_PHASES = frozenset(Phase) - {Phase.CREATING, Phase.DELETING}

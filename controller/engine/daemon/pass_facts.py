@@ -1,12 +1,12 @@
-"""Translates the report of a pass into the facts from which ``controller.core.report`` computes conditions."""
+"""Translates the report of a pass into the facts from which ``controller.core.status`` computes conditions."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.model.events import EventReason
 from controller.core.model.reasons import Prevented
-from controller.core.report.conditions import PassFacts, StopCause
-from controller.core.report.events import EventReason
+from controller.core.status.conditions import PassFacts, StopCause
 from providers.errors import (
     ClockSkew,
     Forbidden,
@@ -28,8 +28,8 @@ from providers.errors import (
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.report.events import AnyReason
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.model.events import AnyReason
+    from controller.engine.pass_report import PassReport
 
 _REASONS: tuple[tuple[type[ProviderError], AnyReason], ...] = (
     (Throttled, EventReason.THROTTLED),

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
     from structlog.typing import EventDict, Processor
 
-    from controller.core.report.events import Event
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.model.events import Event
+    from controller.engine.pass_report import PassReport
 
 LogFormat = Literal["console", "json"]
 

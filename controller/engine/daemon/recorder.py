@@ -5,7 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
-from controller.core.report.conditions import (
+from controller.core.autoscale.conditions import scaling_conditions
+from controller.core.autoscale.events import condition_events, count_events
+from controller.core.autoscale.history import with_decisions
+from controller.core.model.events import LIFECYCLE
+from controller.core.status.conditions import (
     NOT_OBSERVED_HERE,
     PassFacts,
     StopCause,
@@ -13,22 +17,18 @@ from controller.core.report.conditions import (
     spec_version,
     stop_cause,
 )
-from controller.core.report.events import LIFECYCLE
-from controller.core.report.scaling.conditions import scaling_conditions
-from controller.core.report.scaling.events import condition_events, count_events
-from controller.core.report.scaling.history import with_decisions
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from controller.core.desired.accepted_specs import AcceptedSpec
-    from controller.core.report.events import Event
-    from controller.core.report.status import Condition
+    from controller.core.acceptance.accepted_specs import AcceptedSpec
+    from controller.core.model.events import Event
+    from controller.core.status.status import Condition
     from controller.engine.daemon.pass_log import PassLog
     from controller.engine.daemon.state_store import FleetState, StateStore
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import DaemonClock
 
 

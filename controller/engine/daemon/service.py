@@ -9,8 +9,10 @@ from functools import cache, partial
 from importlib.metadata import version
 from typing import TYPE_CHECKING
 
-from controller.core.desired.labels import unique_labels
-from controller.core.schedule import Urgency
+from controller.core.acceptance.labels import unique_labels
+from controller.core.requeue.schedule import Urgency
+from controller.engine.audit.auditor import Auditor
+from controller.engine.audit.deletion_lookup import DeletionLookup
 from controller.engine.audit.trail import Trail, Writer
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.daemon import DRAIN_SECONDS, HEARTBEAT_SECONDS, ChangeGate, Daemon
@@ -23,14 +25,17 @@ from controller.engine.daemon.spec_watcher import SpecWatcher
 from controller.engine.daemon.state_store import StateStore, summary
 from controller.engine.daemon.work_queue import Batch
 from controller.engine.daemon.worker import Dependencies
-from controller.engine.gate.read_budget import ReadBudgets
-from controller.engine.gate.retry_after import RetryAfterMiddleware, RetryAfterTimes
-from controller.engine.gate.slow_start import SlowStarts
-from controller.engine.gate.subscription_search import SubscriptionSearch
-from controller.engine.history.auditor import Auditor
-from controller.engine.history.lookup import DeletionLookup
-from controller.engine.metrics.sampler import HeldFleet, MetricSettings, Sampler, Surroundings
-from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
+from controller.engine.metric_sources.sampler import (
+    HeldFleet,
+    MetricSettings,
+    Sampler,
+    Surroundings,
+)
+from controller.engine.middleware.read_budget import ReadBudgets
+from controller.engine.middleware.retry_after import RetryAfterMiddleware, RetryAfterTimes
+from controller.engine.middleware.slow_start import SlowStarts
+from controller.engine.middleware.subscription_search import SubscriptionSearch
+from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.system.library_errors import reported_errors
 from controller.spec.compile import CompileCache
 from providers.errors import ProviderError
@@ -39,14 +44,14 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
-    from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs
+    from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs
     from controller.engine.daemon.last_good_specs import SpecText
     from controller.engine.daemon.pass_log import PassLog
     from controller.engine.daemon.recorder import PassObserver
     from controller.engine.daemon.state_store import StateSnapshot
     from controller.engine.daemon.worker import FleetWatch
     from controller.engine.lease.fleet_lease import FleetLease
-    from controller.engine.reconcile.reconciler import ProviderWrapper
+    from controller.engine.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
     from controller.engine.system.state_directory import StateDirectory
     from controller.engine.system.systemd import Notifier

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.engine.metrics.spec_check import metric_warnings
-from controller.engine.services.hook_definition import undefined_hooks
+from controller.engine.hooks.hook_definition import undefined_hooks
+from controller.engine.metric_sources.spec_check import metric_warnings
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-    from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
+    from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
     from controller.engine.audit.trail import Trail
     from controller.engine.daemon.pass_log import PassLog
     from controller.engine.daemon.spec_watcher import SpecWatcher
-    from controller.engine.metrics.definition import MetricDefinition
+    from controller.engine.metric_sources.definition import MetricDefinition
     from controller.engine.system.clock import DaemonClock
-    from controller.spec.diagnostics.diagnostic import Diagnostic
+    from controller.spec.diagnostic import Diagnostic
 
 _MAX_SPEC_ERRORS = 50
 """Errors in specs that are logged at most. ``evenkeel validate`` prints all of them."""

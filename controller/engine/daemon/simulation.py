@@ -11,25 +11,25 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controller.core.prices import meter
-from controller.core.report.conditions import conditions_after
-from controller.core.schedule import PassSummary, Resync, next_pass
+from controller.core.model import cost_meter
+from controller.core.requeue.schedule import PassSummary, Resync, next_pass
+from controller.core.status.conditions import conditions_after
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.worker import has_failed, is_in_progress
-from controller.engine.lifecycle.counting import seconds_to_next_change
-from controller.engine.reconcile.reconciler import reconcile_once
-from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.engine.observe.autoscale import seconds_to_next_change
+from controller.engine.reconciler import reconcile_once
+from controller.engine.services import NO_SERVICES, Services
 
 if TYPE_CHECKING:
     import random
     from collections.abc import Iterator, Sequence
     from datetime import datetime
 
-    from controller.core.report.conditions import ConditionHistory
-    from controller.core.report.events import Event
-    from controller.engine.reconcile.outcome import Verb
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.model.events import Event
+    from controller.core.status.conditions import ConditionHistory
+    from controller.engine.execute.outcome import Verb
+    from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import Clock, DaemonClock
     from controller.spec.values import Fleet
     from providers.base import Provider
@@ -54,7 +54,7 @@ class FleetHistory:
     changes: Counter[Verb] = field(default_factory=Counter)
     events: list[Event] = field(default_factory=list)
     condition_history: ConditionHistory | None = None
-    spending: meter.Spending | None = None
+    spending: cost_meter.Spending | None = None
 
     def add(self, report: PassReport) -> None:
         """Add a pass."""
@@ -68,7 +68,9 @@ class FleetHistory:
         )
         self.changes += Counter(one.verb for one in report.outcomes if one.accepted)
         self.passes += 1
-        self.spending = meter.after_pass(self.spending, report.plan.cost if report.plan else None)
+        self.spending = cost_meter.after_pass(
+            self.spending, report.plan.cost if report.plan else None
+        )
         self.failures = self.failures + 1 if has_failed(report) else 0
         self.last_report = report
         self.last_plan_report = report if report.plan is not None else self.last_plan_report

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.core.desired.acceptance import (
+from controller.core.acceptance.acceptance import (
     AcceptedSpec,
     AcceptedSpecs,
     BrokenClaim,
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from controller.engine.system.host import FileWatcher, Host
     from controller.sources.base import Snapshot, SpecSource
     from controller.spec.compile import BrokenSpec
-    from controller.spec.diagnostics.diagnostic import Diagnostic
+    from controller.spec.diagnostic import Diagnostic
 
 RESCAN_SECONDS = 30.0
 """The longest time until a change is noticed without a file notification."""

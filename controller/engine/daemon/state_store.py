@@ -11,23 +11,23 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
-from controller.core.desired import without_spec
-from controller.core.desired.accepted_specs import FreezeReason
-from controller.core.desired.labels import forms_of, unique_labels
-from controller.core.report.event_log import EventLog, record, rename_fleets
+from controller.core.acceptance import without_spec
+from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.acceptance.labels import forms_of, unique_labels
+from controller.core.status.event_log import EventLog, record, rename_fleets
 from controller.engine.system.memo import Memo
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
     from datetime import datetime
 
-    from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
-    from controller.core.report.conditions import ConditionHistory
-    from controller.core.report.events import Event
-    from controller.core.report.scaling.history import History
-    from controller.core.report.status import Condition
-    from controller.core.schedule import Resync
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
+    from controller.core.autoscale.history import History
+    from controller.core.model.events import Event
+    from controller.core.requeue.schedule import Resync
+    from controller.core.status.conditions import ConditionHistory
+    from controller.core.status.status import Condition
+    from controller.engine.pass_report import PassReport
 
     class _Facts(TypedDict, total=False):
         accepted_spec: AcceptedSpec

@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.core.schedule import Urgency, rank
+from controller.core.requeue.schedule import Urgency, rank
 from controller.engine.system.clock import sleep_unless
 
 if TYPE_CHECKING:

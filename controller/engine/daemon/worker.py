@@ -10,47 +10,49 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Protocol
 
+from controller.core.acceptance.accepted_specs import superseded
+from controller.core.acceptance.first_part import is_harmless
 from controller.core.context.pending_deletions import after_clock_change, after_interrupted_pass
-from controller.core.desired.accepted_specs import superseded
-from controller.core.desired.first_part import is_harmless
 from controller.core.model import manager
 from controller.core.model.observed import Memory
 from controller.core.model.tags import MANAGER
-from controller.core.scale.deletion_check import is_disruptive
-from controller.core.schedule import NextPass, PassSummary, Urgency, next_pass, spread, with_jitter
-from controller.engine.gate.lease_fence import with_lease
-from controller.engine.gate.request_gate import gated_provider
-from controller.engine.gate.retry_after import RetryAfterMiddleware
-from controller.engine.reconcile.manager_record import LastPass, remove_records
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.reconciler import (
-    AFTER_FAILURE_SECONDS,
-    apply_plan,
-    run_pass,
-    with_history,
+from controller.core.requeue.schedule import (
+    NextPass,
+    PassSummary,
+    Urgency,
+    next_pass,
+    spread,
+    with_jitter,
 )
-from controller.engine.services.fenced import fenced_services
-from controller.engine.services.interfaces import NO_SERVICES, NoSamples, Services
-from controller.engine.services.waiting import with_waiting
+from controller.core.scaling.deletion_check import is_disruptive
+from controller.engine.execute.manager_record import LastPass, remove_records
+from controller.engine.execute.outcome import Verb
+from controller.engine.hooks.fenced import fenced_services
+from controller.engine.hooks.waiting import with_waiting
+from controller.engine.middleware.lease_fence import with_lease
+from controller.engine.middleware.request_gate import gated_provider
+from controller.engine.middleware.retry_after import RetryAfterMiddleware
+from controller.engine.pass_report import PassReport
+from controller.engine.reconciler import AFTER_FAILURE_SECONDS, apply_plan, run_pass, with_history
+from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
 if TYPE_CHECKING:
     import random
     from collections.abc import Awaitable, Callable
 
-    from controller.core.desired.accepted_specs import AcceptedSpec
-    from controller.core.schedule import Resync
+    from controller.core.acceptance.accepted_specs import AcceptedSpec
+    from controller.core.requeue.schedule import Resync
     from controller.engine.daemon.recorder import EventRecorder
     from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.engine.daemon.work_queue import QueueEntry, WorkQueue
-    from controller.engine.gate.read_budget import ReadBudgets
-    from controller.engine.gate.retry_after import RetryAfterTimes
-    from controller.engine.gate.slow_start import SlowStarts
+    from controller.engine.hooks.waiting import Waiting
     from controller.engine.lease.fleet_lease import FleetLease
-    from controller.engine.reconcile.other_fleets import OtherFleets
-    from controller.engine.reconcile.reconciler import ProviderWrapper
-    from controller.engine.services.waiting import Waiting
+    from controller.engine.middleware.read_budget import ReadBudgets
+    from controller.engine.middleware.retry_after import RetryAfterTimes
+    from controller.engine.middleware.slow_start import SlowStarts
+    from controller.engine.observe.other_fleets import OtherFleets
+    from controller.engine.reconciler import ProviderWrapper
     from controller.engine.system.clock import DaemonClock, MonotonicClock
     from controller.spec.values import Controller, Fleet
     from providers.base import Provider, ScaleSetRef

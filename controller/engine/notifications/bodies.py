@@ -6,8 +6,8 @@ import hashlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.notify.alerts import Kind
-from controller.core.notify.due import State
+from controller.core.status.alerts import Kind
+from controller.core.status.notifications import State
 from controller.engine.notifications.receiver import Format
 from controller.formats.redact import redact_text
 from controller.formats.text import whole_seconds, without_controls
@@ -15,7 +15,7 @@ from controller.formats.text import whole_seconds, without_controls
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from controller.core.notify.due import Notification
+    from controller.core.status.notifications import Notification
     from providers.base import Document, Json
 
 MAX_MESSAGE = 700

@@ -8,14 +8,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookResult
+from controller.engine.hooks.hook_request import NotSentError, post, read_token
 from controller.engine.notifications.bodies import Sender, body_of
 from controller.engine.notifications.receiver import Format
-from controller.engine.services.hook_request import NotSentError, post, read_token
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from controller.core.notify.due import Notification
+    from controller.core.status.notifications import Notification
     from controller.engine.notifications.receiver import Receiver
 
 

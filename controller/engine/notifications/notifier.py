@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from controller.core.notify.alerts import FleetAlerts, Kind, find_alerts
-from controller.core.notify.due import after_delivery, find_due
+from controller.core.status.alerts import FleetAlerts, Kind, find_alerts
+from controller.core.status.notifications import after_delivery, find_due
 from controller.engine.notifications.bodies import batches
 from controller.engine.notifications.sent_file import read_sent, write_sent
 from controller.engine.notifications.shared_records import SharedRecords
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
     from pathlib import Path
 
-    from controller.core.notify.due import Notification, Records
+    from controller.core.status.notifications import Notification, Records
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.engine.notifications.receiver import Receiver
     from controller.engine.system.clock import Clock, MonotonicClock

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from controller.engine.services.hook_definition import HookDefinition
+    from controller.engine.hooks.hook_definition import HookDefinition
 
 
 class Format(StrEnum):

@@ -6,15 +6,15 @@ import json
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from controller.core.notify.alerts import Kind
-from controller.core.notify.due import Sent
+from controller.core.status.alerts import Kind
+from controller.core.status.notifications import Sent
 from providers.private_files import Sync, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-    from controller.core.notify.due import Records
+    from controller.core.status.notifications import Records
 
 
 def read_sent(path: Path) -> dict[str, Records]:

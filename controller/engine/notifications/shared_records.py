@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.notify.due import after_takeover
+from controller.core.status.notifications import after_takeover
 from controller.engine.notifications.sent_file import format_sent, parse_sent
 from providers.errors import ProviderError
 from providers.leases import TEMPLATES
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
     from datetime import datetime
 
-    from controller.core.notify.due import Records
+    from controller.core.status.notifications import Records
     from providers.leases import DocumentStore
 
 _REQUESTS_PER_CHECK = 100

@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.capacity.offerings import offers_all
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.services.document_files import DocumentFiles
-from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.core.placement.offerings import offers_all
+from controller.engine.observe.document_files import DocumentFiles
+from controller.engine.pass_report import Verdict
+from controller.engine.services import NO_SERVICES, Services
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
 from controller.engine.system.trusted_clock import TrustedClock
@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
     from controller.engine.system.clock import Clock, DaemonClock, MonotonicClock
     from controller.spec.values import Fleet
-    from providers.azure.documents.stored_sizes import StoredSizes
     from providers.azure.http.pipeline import Endpoint
+    from providers.azure.stored_sizes import StoredSizes
     from providers.base import Provider
-    from providers.simulated.model.scenario import Scenario
     from providers.simulated.region import SimulatedRegion
     from providers.simulated.region_file import RegionFile
+    from providers.simulated.world.scenario import Scenario
 
 SIMULATED = "simulated"
 AZURE = "azure"
@@ -173,7 +173,7 @@ def _azure(settings: Settings) -> Composition:
 
 def _stored_sizes(settings: Settings, endpoint: Endpoint) -> StoredSizes | None:
     """Keep the VM sizes in the state directory. It is not created for them, and a command that only reads writes nothing."""
-    from providers.azure.documents.stored_sizes import StoredSizes
+    from providers.azure.stored_sizes import StoredSizes
 
     directory, cloud = settings.state_directory, endpoint.url
     if directory is None:

@@ -17,7 +17,7 @@ from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import NoLease
 from controller.engine.lease.held_leases import LEASE_SECONDS, HeldLeases, LeaseTimes
 from controller.engine.lease.sharded_lease import DaemonShardLease
-from controller.engine.reconcile.pass_report import Verdict
+from controller.engine.pass_report import Verdict
 from controller.engine.setup.compose import CompositionError
 from controller.engine.system.clock import WallClock
 from controller.engine.system.file_locks import HostLocks

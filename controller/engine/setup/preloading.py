@@ -26,8 +26,8 @@ OF_DAEMON = (
 
 _LEFT_OUT = frozenset(
     {
-        "controller.engine.importing",
-        "controller.engine.notices",
+        "controller.importing",
+        "controller.engine.spot_notices",
         "providers.azure.http.identity",
         "providers.azure.leases",
     }

@@ -6,16 +6,17 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from controller.core.desired.large_removal import removal_of
-from controller.core.diagnosis.problems import with_problems
-from controller.core.members import backend_health
-from controller.core.model import tags
+from controller.core.lifecycle import backend_health
+from controller.core.model import tag_values, tags
 from controller.core.plan import plan
-from controller.core.records import values, versions, warm_pool
-from controller.core.report import rollout_notes, status
-from controller.core.safety import limits
-from controller.engine.reconcile.observe import update_memory
-from controller.engine.reconcile.pass_report import PassReport
+from controller.core.protection import limits
+from controller.core.protection.large_removal import removal_of
+from controller.core.rollout import rollout_notes, versions
+from controller.core.status import status
+from controller.core.status.problems import with_problems
+from controller.core.warm_pool import record
+from controller.engine.observe.fleet import update_memory
+from controller.engine.pass_report import PassReport
 from controller.formats.documents.observation import missing_fleet_error
 from providers.errors import NotFound
 
@@ -78,14 +79,14 @@ def _without_observation(fleet: Fleet, observations: Mapping[str, Observed]) -> 
 
 def _replayed(fleet: Fleet, observed: Observed) -> PassReport:
     now = observed.observed_at
-    observed = warm_pool.with_recovered(fleet, observed)
+    observed = record.with_recovered(fleet, observed)
     memory = update_memory(observed, None, now)
     if fleet.update.rolling:
         observed = versions.with_versions(observed, versions.with_those_of_spec(fleet, ()))
     decided = plan(fleet, observed, memory, now)
     if backend_health.to_prove(fleet, observed):
         decided = replace(decided, notes=(*decided.notes, _NO_PROBES))
-    if fleet.limits.max_hourly_cost is not None or values.read(observed, tags.COST):
+    if fleet.limits.max_hourly_cost is not None or tag_values.read(observed, tags.COST):
         decided = replace(decided, notes=(*decided.notes, _NO_LIMITS))
     decided = _with_caveat(decided)
     return PassReport(

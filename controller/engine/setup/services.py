@@ -5,18 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.engine.services.document_files import DocumentFiles
-from controller.engine.services.fenced import fenced_services
-from controller.engine.services.hook_runners import ConfiguredHooks, DoneHooks
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import DocumentTemplateStore, MemoryTemplateStore
+from controller.engine.hooks.fenced import fenced_services
+from controller.engine.hooks.hook_runners import ConfiguredHooks, DoneHooks
+from controller.engine.observe.document_files import DocumentFiles
+from controller.engine.observe.template_stores import DocumentTemplateStore, MemoryTemplateStore
+from controller.engine.services import Services
 from controller.engine.setup.compose import SIMULATED
 from controller.engine.setup.leases import documents_beside_leases
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from controller.engine.services.hook_definition import HookDefinition
+    from controller.engine.hooks.hook_definition import HookDefinition
     from controller.engine.setup.compose import Composition, Settings
     from controller.engine.setup.leases import LeaseSettings
     from controller.engine.system.clock import Clock

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from controller.engine.system.clock import WallClock
 from controller.sources.base import Revision, Snapshot, SourceReadError
-from controller.sources.files.git_activity import find_repository
-from controller.sources.files.links import CONFIG_MAP_LINK, links_on
-from controller.sources.files.plain_source import PlainSource
-from controller.sources.files.symlink_source import LinkSource
-from controller.sources.git.git_source import GitSource
+from controller.sources.git_activity import find_repository
+from controller.sources.git_source import GitSource
+from controller.sources.links import CONFIG_MAP_LINK, links_on
+from controller.sources.plain_source import PlainSource
+from controller.sources.symlink_source import LinkSource
 
 if TYPE_CHECKING:
     from controller.sources.base import SpecSource, Watched
-    from controller.sources.files.plain_source import Stopwatch
+    from controller.sources.plain_source import Stopwatch
     from controller.spec.compile import CompileCache
 
 SourceKind: TypeAlias = Literal["auto", "git", "link", "plain"]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.companions.interface import Associate, Dissociate, Protect
+from providers.companions import Associate, Dissociate, Protect
 
 if TYPE_CHECKING:
-    from controller.core.companion_values.state import CompanionStep
+    from controller.core.model.companions import CompanionStep
     from providers.base import Json
-    from providers.companions.interface import CompanionChange
+    from providers.companions import CompanionChange
 
 
 def change_entry(change: CompanionChange) -> dict[str, Json]:

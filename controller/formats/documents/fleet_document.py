@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.formats.documents.plan_document import plan_document
-from controller.formats.history.problem_facts import problem_entry
 from controller.formats.text import time_text
 from controller.formats.views.fleet_view import instance_documents
+from controller.formats.views.problem_facts import problem_entry
 
 if TYPE_CHECKING:
-    from controller.core.report.status import Condition
+    from controller.core.status.status import Condition
     from controller.formats.views.fleet_view import FleetView
     from providers.base import Json
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.observed import BackendPool, Member, Serials
     from controller.core.model.set_up import SetUpSerials
-    from controller.core.report.status import Condition
+    from controller.core.status.status import Condition
     from controller.spec.values import Fleet
     from providers.base import (
         Catalog,

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.disruptions import Migrate, MigrationProgress
     from providers.base import Json
-    from providers.migration.interface import OldSet, OldVm
+    from providers.migration import OldSet, OldVm
 
 
 def old_set_entry(old: OldSet) -> dict[str, Json]:

@@ -6,7 +6,7 @@ from pydantic import Field
 
 from controller.formats.documents.reading import Shape
 from providers.base import Health, Lock, LockLevel, PowerState, ProvisioningState
-from providers.migration.interface import OldSet, OldVm
+from providers.migration import OldSet, OldVm
 
 
 class _LockShape(Shape):

@@ -26,11 +26,11 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
-from controller.formats.cost import views as costs
 from controller.formats.documents.companion_entries import companion_entry
 from controller.formats.documents.old_set_entries import migrate_entry, progress_entry
 from controller.formats.documents.reading import FORMAT_VERSION
 from controller.formats.text import time_text
+from controller.formats.views import cost as costs
 from controller.formats.views.disruption_entries import lifecycle_entries
 from controller.formats.views.disruption_rows import later_hooks
 from controller.formats.views.plan_rows import totals_of

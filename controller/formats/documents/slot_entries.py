@@ -8,7 +8,7 @@ from pydantic import AwareDatetime, Field
 
 from controller.formats.documents.reading import Shape
 from controller.formats.text import time_text
-from providers.slots.resources import ResourceState, SlotResource
+from providers.slots import ResourceState, SlotResource
 
 if TYPE_CHECKING:
     from providers.base import Json

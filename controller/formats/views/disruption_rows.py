@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import disruption_notes
+from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
+from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
-from controller.core.report import disruption_notes, rollout_notes
-from controller.core.report.phrases import some
-from controller.core.safety.budget import restarts_with_substitute
+from controller.core.rollout import rollout_notes
 from controller.spec.values import Action
 
 if TYPE_CHECKING:

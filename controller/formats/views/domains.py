@@ -7,11 +7,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.phase import Phase, classify, depends_on_unknown_power, is_surely_off
+from controller.core.disruption.marks import out_of_service
+from controller.core.model.availability import (
+    Phase,
+    classify,
+    depends_on_unknown_power,
+    is_surely_off,
+)
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Tag
 from controller.core.model.topology import EVERYWHERE, FAULT_DOMAIN, ZONE
-from controller.core.records.marks import out_of_service
 from controller.spec.values import Action
 from providers.base import Priority
 

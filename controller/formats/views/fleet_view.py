@@ -5,27 +5,27 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from controller.core.report.conditions import PassFacts, conditions_after
-from controller.core.report.scaling.conditions import scaling_conditions
-from controller.core.report.status import ConditionStatus
-from controller.formats.scaling.pool_scaling import pool_scalings, scaling_document
+from controller.core.autoscale.conditions import scaling_conditions
+from controller.core.status.conditions import PassFacts, conditions_after
+from controller.core.status.status import ConditionStatus
 from controller.formats.text import time_text
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.instance_facts import InstanceTotals, instances_of, totals_of
 from controller.formats.views.phrases import moment
+from controller.formats.views.pool_scaling import pool_scalings, scaling_document
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
     from controller.core.autoscale.decision import Decision
+    from controller.core.model.events import Event
     from controller.core.model.observed import Forecast
     from controller.core.model.steps import Plan
-    from controller.core.report.conditions import ConditionHistory
-    from controller.core.report.events import Event
-    from controller.core.report.status import Condition, Status
-    from controller.formats.scaling.pool_scaling import PoolScaling
+    from controller.core.status.conditions import ConditionHistory
+    from controller.core.status.status import Condition, Status
     from controller.formats.views.observed_fleet import ObservedFleet
+    from controller.formats.views.pool_scaling import PoolScaling
     from controller.spec.values import Fleet
     from providers.base import Json
 

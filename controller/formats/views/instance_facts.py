@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from controller.core.members import extensions
+from controller.core.disruption import disruption_notes
+from controller.core.disruption.marks import out_of_service
+from controller.core.lifecycle import extensions
+from controller.core.model.availability import LEAVING, Phase, classify, depends_on_unknown_power
 from controller.core.model.disruptions import Stage
-from controller.core.model.phase import LEAVING, Phase, classify, depends_on_unknown_power
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Reason
-from controller.core.records.marks import out_of_service
-from controller.core.records.progress import key_of_pool, read_progress
-from controller.core.records.versions import has_digest, version_of
-from controller.core.report import disruption_notes
 from controller.core.rollout.members import is_updated
-from controller.core.slots.names import slot_key
+from controller.core.rollout.progress import key_of_pool, read_progress
+from controller.core.rollout.versions import has_digest, version_of
+from controller.core.stateful.names import slot_key
 from controller.formats.text import time_text
 from controller.formats.views.phrases import lock_word, moment, place_word, state_word
 from controller.formats.views.plan_rows import awaits_fleet_deletion

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.counts import with_counts
 from controller.core.model.serials import read_open_serials
 from controller.core.model.topology import Topology, read_topology
 from controller.core.protection.deletion_blockers import DeletionBlockers, find_deletion_blockers
-from controller.core.records.counts import with_counts
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Observed

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import disruption_notes
 from controller.core.model.disruptions import Migrate, Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import (
@@ -21,9 +22,9 @@ from controller.core.model.steps import (
     Tag,
     Traffic,
 )
-from controller.core.report import disruption_notes, rollout_notes
-from controller.core.report.status import compute_status
-from controller.core.report.step_reasons import explain_creation
+from controller.core.rollout import rollout_notes
+from controller.core.status.status import compute_status
+from controller.core.status.step_reasons import explain_creation
 from controller.formats.views.disruption_rows import (
     action_words,
     change_sentences,
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.disruptions import Disruption
     from controller.core.model.steps import Plan, SpreadReport, Step, Victim
-    from controller.core.report.status import Status
+    from controller.core.status.status import Status
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.observed_fleet import ObservedFleet
     from providers.base import Instance

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
 
 if TYPE_CHECKING:

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import Phase
 from controller.core.model.disruptions import Stage
-from controller.core.model.phase import Phase
 from controller.core.model.pools import assign_pools
 from controller.core.model.serials import serial_of
-from controller.core.report.rollout_notes import after_rollback, describe
-from controller.core.report.spec_match import running_vms
+from controller.core.rollout.rollout_notes import after_rollback, describe
+from controller.core.status.spec_match import running_vms
 from controller.formats.views.domains import domains_of
 from controller.formats.views.instance_facts import instances_of
 from controller.formats.views.phrases import counted

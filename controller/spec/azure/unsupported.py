@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.yaml.source import Problem
 
 

@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import ListOf, SpecModel, field_error, pattern_check
 from controller.spec.model.names import Count, Positive
 from controller.spec.model.windows import (

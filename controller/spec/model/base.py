@@ -17,9 +17,9 @@ from pydantic import (
 from pydantic.alias_generators import to_camel
 from pydantic_core import PydanticCustomError
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.yaml.text import character_name
-from providers.companions.interface import RULES, VAULTS, is_id_of
+from providers.companions import RULES, VAULTS, is_id_of
 from providers.limits import RESERVED_USER_NAMES
 
 T = TypeVar("T")

@@ -14,7 +14,7 @@ from pydantic import (
     WithJsonSchema,
 )
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.autoscale import Autoscale
 from controller.spec.model.base import NonEmpty, NonEmptyListOf, SpecModel, field_error
 from controller.spec.model.names import Count, Percent, PoolName, Weight

@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Discriminator, Field, Tag
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import NonEmptyListOf, SpecModel, field_error
 from controller.spec.model.names import HookNames, InstanceName, OperationId
 

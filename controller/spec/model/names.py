@@ -6,7 +6,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import ListOf, SpecModel, field_error, pattern_check
 from controller.spec.model.ssh_keys import check_ssh_key
 

@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, ConfigDict, Field, WithJsonSchema
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import ListOf, NonEmptyListOf, SpecModel, field_error
 from controller.spec.model.names import Positive, SharePercent, Weight
 

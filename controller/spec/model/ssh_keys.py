@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import re
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import field_error
 from providers.limits import MIN_RSA_BITS
 

@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Discriminator, Field, Tag
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import ListOf, SpecModel, pattern_check
 from controller.spec.model.names import Count, HookName, Positive
 from controller.spec.model.windows import Windows

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.rules.view import Finding, duplicates, templates_of
 from providers.limits import MAX_CACHED_DISK_GIB, MAX_DATA_DISK_GIB, MAX_OS_DISK_GIB
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.model.fleet import APPROVE
 from controller.spec.rules.view import SPEC, Finding, duplicates, pools_of
 from providers.limits import (

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.model.guest import Payload
 from controller.spec.rules.view import Finding, duplicates, templates_of
 from providers.limits import MAX_WINDOWS_USER_NAME, RESERVED_USER_NAMES

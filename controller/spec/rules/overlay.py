@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.spec.azure.unsupported import FEATURES, unsupported_parameter, unsupported_value
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.rules.view import Finding, templates_of
 
 if TYPE_CHECKING:

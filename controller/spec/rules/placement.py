@@ -6,8 +6,8 @@ import math
 from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.model.placement import MAX_SPREADING
 from controller.spec.rules.view import PLACEMENT, Finding, duplicates, pools_of
 from providers.regions import known_locations, region

@@ -7,8 +7,8 @@ from difflib import get_close_matches
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.rules.view import PLACEMENT, Finding, PoolView, duplicates, pools_of
 from controller.spec.yaml.nodes import format_path
 from providers.limits import size_limits

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from controller.spec.diagnostics.codes import Code
+    from controller.spec.error_codes import Code
     from controller.spec.model.autoscale import Autoscale
     from controller.spec.model.capacity import Pool, Size, SizeRequirements, Spot
     from controller.spec.model.fleet import FleetDocument, Spec

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Span
+from controller.spec.diagnostic import Span
+from controller.spec.error_codes import Code
 from controller.spec.yaml.look_alikes import look_alike_near
 from controller.spec.yaml.source import Problem
 from controller.spec.yaml.text import split_lines

@@ -10,14 +10,14 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Severity
+from controller.spec.diagnostic import Severity
+from controller.spec.error_codes import Code
 from controller.spec.yaml.source import Problem
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from controller.spec.diagnostics.diagnostic import Span
+    from controller.spec.diagnostic import Span
 
 _SEARCHED = 400
 """Characters of a line that are searched. The time grows with the square of this number."""

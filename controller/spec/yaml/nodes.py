@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeAlias
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.spec.diagnostics.diagnostic import Span
+    from controller.spec.diagnostic import Span
     from providers.base import Json
 
 Path: TypeAlias = tuple[str | int, ...]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import re
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.yaml.source import Problem
 
 _NULLS = frozenset({"", "~", "null", "Null", "NULL"})

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.spec.diagnostics.diagnostic import WHOLE_FILE, Diagnostic, Severity, Span
+from controller.spec.diagnostic import WHOLE_FILE, Diagnostic, Severity, Span
 from controller.spec.yaml.secrets import MASK, MAX_QUOTED, SpecLines, mask_quoted, shorten_quoted
 
 if TYPE_CHECKING:
-    from controller.spec.diagnostics.codes import Code
+    from controller.spec.error_codes import Code
 
 LINE_BREAK = re.compile(r"\r\n|\r|\n")
 

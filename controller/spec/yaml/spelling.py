@@ -10,7 +10,7 @@ import re
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
+from controller.spec.error_codes import Code
 from controller.spec.yaml.nodes import MappingNode, Path, ScalarNode, find, walk
 
 if TYPE_CHECKING:

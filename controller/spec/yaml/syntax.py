@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 
 import yaml
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Span
+from controller.spec.diagnostic import Span
+from controller.spec.error_codes import Code
 from controller.spec.yaml.errors import explain
 from controller.spec.yaml.look_alikes import quotes_in_value
 from controller.spec.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode

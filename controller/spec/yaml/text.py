@@ -11,8 +11,8 @@ import re
 import unicodedata
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Span
+from controller.spec.diagnostic import Span
+from controller.spec.error_codes import Code
 from controller.spec.yaml.source import LINE_BREAK, Problem
 from providers.encodings import NotTextError, decode_text
 

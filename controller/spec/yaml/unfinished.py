@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Span
+from controller.spec.diagnostic import Span
+from controller.spec.error_codes import Code
 from controller.spec.yaml.nodes import ScalarNode, format_path, walk
 from controller.spec.yaml.source import Problem
 

@@ -1,1 +1,1 @@
-"""Microsoft.Compute: VMs, their disks and extensions, sizes and quota."""
+"""Microsoft.Compute: VMs, their disks and extensions, images, sizes and quota."""

@@ -9,19 +9,19 @@ from providers.documents import mapping_in
 from providers.emulator.http.errors import property_fixed, resource_missing
 from providers.emulator.http.ids import check_group, check_writable, known_region, tags_in
 from providers.emulator.http.messages import Reply
+from providers.emulator.http.resource_rules import invalid
 from providers.emulator.http.routes import Route
-from providers.emulator.rules.resources import invalid
-from providers.emulator.stored.values import choice, merged, without_nulls
-from providers.simulated.actions.old_sets import members
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.scenario import Call
+from providers.emulator.http.stored_values import choice, merged, without_nulls
+from providers.simulated.old_sets import members
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 KIND = "Microsoft.Compute/availabilitySets"
 _FAULT_DOMAINS, _UPDATE_DOMAINS = "platformFaultDomainCount", "platformUpdateDomainCount"

@@ -9,22 +9,21 @@ from typing import TYPE_CHECKING
 
 from providers import regions
 from providers.base import ScaleSetRef
+from providers.emulator.compute.disk_documents import tier_of
 from providers.emulator.compute.galleries import existing_image
-from providers.emulator.disks.documents import tier_of
+from providers.emulator.compute.marketplace import IMAGES
+from providers.emulator.compute.marketplace_rules import is_known
 from providers.emulator.http.emulator import GROUP
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.filters import parse_filter
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
 from providers.emulator.http.spelling import DISK_SKUS
-from providers.emulator.images.marketplace import IMAGES
-from providers.emulator.rules.marketplace import is_known
 from providers.images import Image, ImageKind
 from providers.limits import size_limits
-from providers.simulated.model import error_texts
-from providers.simulated.model.offers import sizes_in
-from providers.simulated.model.scenario import Call
-from providers.simulated.world import images
+from providers.simulated.world import error_texts, images
+from providers.simulated.world.offers import sizes_in
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from providers.base import Quota, SizeFacts

@@ -6,21 +6,20 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
-from providers.emulator.disks import documents
-from providers.emulator.disks.attaching import update_users
-from providers.emulator.disks.changes import changed_disk, new_disk
-from providers.emulator.disks.documents import KIND
+from providers.emulator.compute import disk_documents as documents
+from providers.emulator.compute.disk_attaching import update_users
+from providers.emulator.compute.disk_changes import changed_disk, new_disk
+from providers.emulator.compute.disk_documents import KIND
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import required, resource_missing
 from providers.emulator.http.ids import check_group, check_writable, known_region, ref_in, tags_in
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.operations import Operation
 from providers.emulator.http.paging import paged
+from providers.emulator.http.resource_rules import check_not_deleted, not_allowed, not_emulated
 from providers.emulator.http.routes import Route
-from providers.emulator.rules.resources import check_not_deleted, not_allowed, not_emulated
-from providers.simulated.model import locks
-from providers.simulated.model.scenario import Call
-from providers.simulated.world import attachments
+from providers.simulated.world import attachments, locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

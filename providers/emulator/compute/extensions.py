@@ -14,17 +14,16 @@ from providers.emulator.http.errors import resource_missing
 from providers.emulator.http.ids import tags_in
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import Call
-from providers.simulated.world import extensions
+from providers.simulated.world import error_texts, extensions, locks
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import ExtensionRecord, InstanceRecord
+    from providers.simulated.world.records import ExtensionRecord, InstanceRecord
 
 
 def put(emulator: Emulator, request: Request) -> Reply:

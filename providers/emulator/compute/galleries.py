@@ -9,16 +9,16 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from providers.emulator.compute.image_sources import is_managed_by_client
+from providers.emulator.compute.managed_images import IMAGES
+from providers.emulator.compute.own_galleries import DEFINITIONS, GALLERIES, VERSIONS
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.emulator.images.managed_images import IMAGES
-from providers.emulator.images.own_galleries import DEFINITIONS, GALLERIES, VERSIONS
-from providers.emulator.images.sources import is_managed_by_client
-from providers.emulator.stored.handlers import routes_of
+from providers.emulator.http.stored_handlers import routes_of
 from providers.images import Image, ImageKind
-from providers.simulated.model.locks import covers
 from providers.simulated.world import images
+from providers.simulated.world.locks import covers
 
 if TYPE_CHECKING:
     from collections.abc import Callable

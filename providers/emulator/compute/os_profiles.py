@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
-from providers.simulated.model.documents import copy_document
+from providers.simulated.world.documents import copy_document
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

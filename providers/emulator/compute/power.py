@@ -6,18 +6,18 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from providers.base import InstallPatches, PowerOperation, Priority
+from providers.emulator.compute.os_state import check_can_run
+from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.compute.vms import existing, start_operation, start_timed_operation
-from providers.emulator.disks.vm_disks import is_windows
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import ArmError, required
 from providers.emulator.http.messages import Reply, timestamp
+from providers.emulator.http.resource_rules import not_emulated
 from providers.emulator.http.routes import Route
-from providers.emulator.images.os_state import check_can_run
-from providers.emulator.rules.resources import not_emulated
-from providers.simulated.model import locks
-from providers.simulated.model.lifecycle import TRANSITIONS
-from providers.simulated.model.scenario import Call
+from providers.simulated.world import locks
 from providers.simulated.world.events import can_be_evicted, evict
+from providers.simulated.world.lifecycle import TRANSITIONS
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator

@@ -6,6 +6,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
+from providers.emulator.compute.image_sources import DISK, SNAPSHOT
+from providers.emulator.http import stored_handlers
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import (
     ArmError,
@@ -15,17 +17,15 @@ from providers.emulator.http.errors import (
 from providers.emulator.http.ids import check_writable, known_region, tags_in
 from providers.emulator.http.messages import Reply, timestamp
 from providers.emulator.http.operations import Operation
+from providers.emulator.http.resource_rules import invalid, not_emulated
 from providers.emulator.http.routes import Route
-from providers.emulator.images.sources import DISK, SNAPSHOT
+from providers.emulator.http.stored_kinds import Change, Kind
+from providers.emulator.http.stored_lookup import GROUP, SUBSCRIPTION, resource
+from providers.emulator.http.stored_values import choice, merged, without_nulls
 from providers.emulator.network.documents import guid
-from providers.emulator.rules.resources import invalid, not_emulated
-from providers.emulator.stored import handlers
-from providers.emulator.stored.kinds import Change, Kind
-from providers.emulator.stored.lookup import GROUP, SUBSCRIPTION, resource
-from providers.emulator.stored.values import choice, merged, without_nulls
-from providers.simulated.actions import slot_resources
-from providers.simulated.model import locks
-from providers.simulated.model.scenario import Call
+from providers.simulated import slot_resources
+from providers.simulated.world import locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -62,7 +62,7 @@ def put(emulator: Emulator, request: Request) -> Reply:
 
 def patch(emulator: Emulator, request: Request) -> Reply:
     """Change the tags, the SKU or the access settings of a snapshot (202)."""
-    before, body = handlers.existing(_SNAPSHOTS, emulator, request), request.document()
+    before, body = stored_handlers.existing(_SNAPSHOTS, emulator, request), request.document()
     tags = tags_in(body)
     return _store(
         emulator,
@@ -74,7 +74,7 @@ def patch(emulator: Emulator, request: Request) -> Reply:
 def _store(emulator: Emulator, request: Request, body: Mapping[str, object]) -> Reply:
     location = known_region(body.get("location"), "snapshots").location
     check_writable(emulator, request, location)
-    snapshot_id = handlers.id_of(_SNAPSHOTS, emulator, request)
+    snapshot_id = stored_handlers.id_of(_SNAPSHOTS, emulator, request)
     locks.check_write(emulator.world.locks(), snapshot_id)
     before, sent = emulator.documents.get(snapshot_id) or {}, mapping_in(body, "properties")
     if before.get("location", location) != location:
@@ -159,7 +159,7 @@ def _of_source(emulator: Emulator, change: Change) -> dict[str, object]:
 
 def delete(emulator: Emulator, request: Request) -> Reply:
     """Start to delete a snapshot (202); 204 if it does not exist."""
-    snapshot_id = handlers.id_of(_SNAPSHOTS, emulator, request)
+    snapshot_id = stored_handlers.id_of(_SNAPSHOTS, emulator, request)
     locks.check_delete(emulator.world.locks(), snapshot_id)
     if emulator.documents.get(snapshot_id) is None:
         return Reply(204)
@@ -169,7 +169,7 @@ def delete(emulator: Emulator, request: Request) -> Reply:
 
 def set_access(state: str, emulator: Emulator, request: Request) -> Reply:
     """Start or end the export of a snapshot (202). The result has a URL, but there is no content behind it."""
-    document = handlers.existing(_SNAPSHOTS, emulator, request)
+    document = stored_handlers.existing(_SNAPSHOTS, emulator, request)
     locks.check_write(emulator.world.locks(), str(document["id"]))
     result = None
     if state == "ActiveSAS":
@@ -193,7 +193,7 @@ def _start(emulator: Emulator, request: Request, result: object, seconds: float)
             name=emulator.new_guid(),
             subscription=request.params["subscription"],
             location=emulator.settings.location,
-            target=handlers.id_of(_SNAPSHOTS, emulator, request),
+            target=stored_handlers.id_of(_SNAPSHOTS, emulator, request),
             started=emulator.now,
             poll_seconds=_POLL_SECONDS,
             path="DiskOperations",
@@ -209,7 +209,7 @@ _ONE = f"{GROUP}/{_SNAPSHOTS.path}"
 ROUTES = (
     Route("PUT", _ONE, put, ("PutDisk",), call=Call.OPERATE),
     Route("PATCH", _ONE, patch, ("PutDisk",), call=Call.OPERATE),
-    Route("GET", _ONE, partial(handlers.get, _SNAPSHOTS), ("GetDisk",), call=Call.OBSERVE),
+    Route("GET", _ONE, partial(stored_handlers.get, _SNAPSHOTS), ("GetDisk",), call=Call.OBSERVE),
     Route("POST", f"{_ONE}/beginGetAccess", partial(set_access, "ActiveSAS"), ("PutDisk",)),
     Route("POST", f"{_ONE}/endGetAccess", partial(set_access, "Unattached"), ("PutDisk",)),
     Route("GET", _CONTENT, _content, anonymous=True),
@@ -218,7 +218,7 @@ ROUTES = (
         Route(
             "GET",
             f"{scope}/providers/{KIND}",
-            partial(handlers.list_all, _SNAPSHOTS),
+            partial(stored_handlers.list_all, _SNAPSHOTS),
             ("ListDisks",),
             call=Call.OBSERVE,
         )

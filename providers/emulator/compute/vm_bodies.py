@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING
 from providers.base import Priority, ProvisioningState
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.os_profiles import os_profile
-from providers.emulator.disks.vm_disks import is_windows, storage_profile
+from providers.emulator.compute.vm_disks import is_windows, storage_profile
 from providers.emulator.http.messages import timestamp
-from providers.simulated.model.documents import copy_document
 from providers.simulated.world import instances
+from providers.simulated.world.documents import copy_document
 from providers.simulated.world.extensions import present as extensions_of
 from providers.simulated.world.extensions import state_of
 from providers.simulated.world.resources import is_nic
@@ -25,7 +25,7 @@ from providers.simulated.world.resources import is_nic
 if TYPE_CHECKING:
     from providers.base import Instance
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import ExtensionRecord, InstanceRecord
+    from providers.simulated.world.records import ExtensionRecord, InstanceRecord
 
 KIND = "Microsoft.Compute/virtualMachines"
 EXTENSION_KIND = f"{KIND}/extensions"

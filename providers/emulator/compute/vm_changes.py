@@ -7,24 +7,24 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
+from providers.emulator.compute.disk_attaching import hand_over, with_changed_disks
+from providers.emulator.compute.machine_rules import check_fits_size
+from providers.emulator.compute.vm_disks import storage_profile
 from providers.emulator.compute.vm_nics import check_changed_nics, nic_ids
-from providers.emulator.disks.attaching import hand_over, with_changed_disks
-from providers.emulator.disks.vm_disks import storage_profile
 from providers.emulator.http.errors import property_fixed
 from providers.emulator.http.ids import same_location
-from providers.emulator.rules.machines import check_fits_size
-from providers.emulator.rules.resources import not_emulated
-from providers.simulated.actions.operations import with_user_data
-from providers.simulated.model import error_texts, locks, scale_sets
-from providers.simulated.model.capacity import not_offered
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.lifecycle import TRANSITIONS, Phase
+from providers.emulator.http.resource_rules import not_emulated
+from providers.simulated.operations import with_user_data
+from providers.simulated.world import error_texts, locks, scale_sets
+from providers.simulated.world.capacity import not_offered
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.lifecycle import TRANSITIONS, Phase
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
     from providers.emulator.compute.vm_requests import WantedVm
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 # Properties that cannot change after creation. ``priority`` is recorded, the others are documented.
 _FIXED = (

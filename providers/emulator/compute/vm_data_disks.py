@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.vm_changes import store, updated_vm
+from providers.emulator.compute.vm_disks import storage_profile
 from providers.emulator.compute.vm_requests import wanted_vm
 from providers.emulator.compute.vms import existing, start_timed_operation
-from providers.emulator.disks.vm_disks import storage_profile
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import required
+from providers.emulator.http.resource_rules import invalid
 from providers.emulator.http.routes import Route
-from providers.emulator.rules.resources import invalid
-from providers.simulated.model.scenario import Call
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -17,8 +17,8 @@ from providers.emulator.http.ids import check_group, same_location, set_ref
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.paging import paged, paged_rows
 from providers.emulator.http.routes import Route
-from providers.simulated.model.locks import covers
-from providers.simulated.model.scenario import Call
+from providers.simulated.world.locks import covers
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
     from providers.emulator.http.paging import Row
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 _BY_SET = "virtualmachinescaleset/id"
 # Azure does not document the page sizes of VM lists.

@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.ids import same_location
+from providers.emulator.http.resource_rules import reference_missing
 from providers.emulator.network.references import is_implied
 from providers.emulator.network.usage import check_nics_free
-from providers.emulator.rules.resources import reference_missing
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 
 def nic_ids(document: Mapping[str, object]) -> set[str]:

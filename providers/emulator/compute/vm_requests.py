@@ -10,8 +10,8 @@ from providers.base import InstanceRequest, Priority
 from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError, required
 from providers.emulator.http.ids import tags_in
-from providers.simulated.model import error_texts
-from providers.simulated.model.documents import copy_document
+from providers.simulated.world import error_texts
+from providers.simulated.world.documents import copy_document
 
 if TYPE_CHECKING:
     from providers.base import Document

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING
 from providers.base import Health, PowerState, ProvisioningState
 from providers.documents import mapping_in
 from providers.emulator.compute import availability_sets
+from providers.emulator.compute.os_state import is_generalized
 from providers.emulator.compute.vm_bodies import KIND, provisioning_state
-from providers.emulator.disks.vm_disks import disk_names, is_windows
+from providers.emulator.compute.vm_disks import disk_names, is_windows
 from providers.emulator.http.messages import timestamp
-from providers.emulator.images.os_state import is_generalized
-from providers.simulated.model.lifecycle import INSTALL_PATCHES
 from providers.simulated.world import extensions, instances, maintenance
+from providers.simulated.world.lifecycle import INSTALL_PATCHES
 
 if TYPE_CHECKING:
     from providers.base import Instance
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import ExtensionRecord, InstanceRecord
+    from providers.simulated.world.records import ExtensionRecord, InstanceRecord
 
 _PROVISIONING = {
     "Creating": "Creating",

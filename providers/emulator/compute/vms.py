@@ -5,14 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from providers.emulator.compute import availability_sets
+from providers.emulator.compute import availability_sets, image_sources
+from providers.emulator.compute.disk_attaching import Place, hand_over, with_checked_disks
+from providers.emulator.compute.machine_rules import check_new_machine
 from providers.emulator.compute.vm_bodies import KIND, etag_of, vm_document
 from providers.emulator.compute.vm_changes import store, updated_vm
+from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.compute.vm_nics import check_nics
 from providers.emulator.compute.vm_requests import creation_of, wanted_vm
 from providers.emulator.compute.vm_views import instance_view
-from providers.emulator.disks.attaching import Place, hand_over, with_checked_disks
-from providers.emulator.disks.vm_disks import is_windows
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import (
     ArmError,
@@ -31,14 +32,12 @@ from providers.emulator.http.ids import (
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.operations import Operation
 from providers.emulator.http.preconditions import check_preconditions
+from providers.emulator.http.resource_rules import check_compute_name, check_zones
 from providers.emulator.http.routes import Route
-from providers.emulator.images import sources
 from providers.emulator.network.usage import check_nics_free
-from providers.emulator.rules.machines import check_new_machine
-from providers.emulator.rules.resources import check_compute_name, check_zones
-from providers.simulated.model import error_texts
-from providers.simulated.model.records import CurrentPhase
-from providers.simulated.model.scenario import Call
+from providers.simulated.world import error_texts
+from providers.simulated.world.records import CurrentPhase
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from providers import regions
@@ -46,7 +45,7 @@ if TYPE_CHECKING:
     from providers.emulator.compute.vm_requests import WantedVm
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord, Problem
+    from providers.simulated.world.records import InstanceRecord, Problem
 
 # Recorded delays between status requests: 35 s for a creation, 30 s for everything else.
 _CREATE_POLL, _OTHER_POLL = 35.0, 30.0
@@ -201,8 +200,8 @@ def _created(emulator: Emulator, request: Request, wanted: WantedVm) -> Reply:
     region = known_region(wanted.location, "virtualMachines")
     _check_zone(request, wanted, region)
     check_writable(emulator, request, region.location)
-    content = sources.content_for(emulator, wanted.document, region.location)
-    wanted = replace(wanted, document=sources.with_content(wanted.document, content))
+    content = image_sources.content_for(emulator, wanted.document, region.location)
+    wanted = replace(wanted, document=image_sources.with_content(wanted.document, content))
     creation = creation_of(request.params["name"], _checked(emulator, request, wanted, region))
     ref = _set_for(emulator, request, wanted, region.location)
     if ref is None:
@@ -214,7 +213,7 @@ def _created(emulator: Emulator, request: Request, wanted: WantedVm) -> Reply:
         )
     else:
         emulator.region.create(ref, creation)
-    sources.record_version(emulator, ref.instance_id(creation.name), content)
+    image_sources.record_version(emulator, ref.instance_id(creation.name), content)
     record = existing(emulator, request)
     availability_sets.place(emulator, record)
     hand_over(emulator, None, record)

@@ -1,1 +1,1 @@
-"""Microsoft.Resources/deployments: evaluates and deploys ARM templates."""
+"""Microsoft.Resources/deployments: deploys ARM templates."""

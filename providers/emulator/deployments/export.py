@@ -9,8 +9,8 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from providers.arm_templates.values import lowered
 from providers.emulator.deployments.complete_mode import owner_of, top_level
-from providers.emulator.deployments.functions.values import lowered
 from providers.emulator.deployments.references import usual_version
 from providers.emulator.deployments.runs import deployments_of
 from providers.emulator.http.errors import ArmError, group_missing

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
+from providers.arm_templates.values import lowered
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.deployments.export import export_group
-from providers.emulator.deployments.functions.values import lowered
 from providers.emulator.deployments.preflight import check_preflight
 from providers.emulator.deployments.preparation import deployment_id_in, request_body
 from providers.emulator.deployments.runs import Deployment, ResourceStep, deployments_of
@@ -28,7 +28,7 @@ from providers.emulator.http.messages import Reply
 from providers.emulator.http.operations import CANCELED, SUCCEEDED
 from providers.emulator.http.paging import paged
 from providers.emulator.http.routes import Route
-from providers.simulated.model import locks
+from providers.simulated.world import locks
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

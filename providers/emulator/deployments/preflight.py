@@ -14,7 +14,7 @@ from providers import regions
 from providers.base import Priority, ScaleSetRef
 from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError
-from providers.simulated.model import error_texts
+from providers.simulated.world import error_texts
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:

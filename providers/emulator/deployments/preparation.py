@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from providers import regions
-from providers.emulator.deployments.functions.relaxed_json import parse_relaxed
-from providers.emulator.deployments.functions.scope import Budget, Scope, scope_id
-from providers.emulator.deployments.functions.values import UNKNOWN, has_unknown, lowered
+from providers.arm_templates.evaluation import invalid_template
+from providers.arm_templates.relaxed_json import parse_relaxed
+from providers.arm_templates.scope import Budget, Scope, scope_id
+from providers.arm_templates.values import UNKNOWN, has_unknown, lowered
 from providers.emulator.deployments.references import References
 from providers.emulator.deployments.template_declarations import output_values
-from providers.emulator.deployments.template_functions import invalid_template
 from providers.emulator.deployments.template_resources import (
     KIND,
     NotYetKnownError,

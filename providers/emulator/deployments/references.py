@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import parse_qsl, urlsplit
 
+from providers.arm_templates.evaluation import invalid_template
+from providers.arm_templates.values import UNKNOWN
 from providers.documents import mapping_in, mappings_in
-from providers.emulator.deployments.functions.values import UNKNOWN
-from providers.emulator.deployments.template_functions import invalid_template
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.messages import Request
 

@@ -7,14 +7,9 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from providers.emulator.deployments.functions.values import UNKNOWN, lowered
-from providers.emulator.deployments.template_functions import (
-    Scope,
-    evaluate,
-    invalid_template,
-    loop_values,
-)
-from providers.emulator.deployments.template_types import Types
+from providers.arm_templates.evaluation import Scope, evaluate, invalid_template, loop_values
+from providers.arm_templates.parameter_types import Types
+from providers.arm_templates.values import UNKNOWN, lowered
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

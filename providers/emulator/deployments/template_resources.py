@@ -8,10 +8,7 @@ from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
-from providers.emulator.deployments.functions.scope import scope_id
-from providers.emulator.deployments.functions.values import UNKNOWN, as_text, lowered
-from providers.emulator.deployments.template_declarations import condition_of, declared_scope
-from providers.emulator.deployments.template_functions import (
+from providers.arm_templates.evaluation import (
     MAX_COPIES,
     Scope,
     evaluate,
@@ -19,6 +16,9 @@ from providers.emulator.deployments.template_functions import (
     iterations,
     resource_id,
 )
+from providers.arm_templates.scope import scope_id
+from providers.arm_templates.values import UNKNOWN, as_text, lowered
+from providers.emulator.deployments.template_declarations import condition_of, declared_scope
 from providers.emulator.http.errors import ArmError
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ from hashlib import blake2b
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 
+from providers.arm_templates.parameter_types import Types
 from providers.emulator.deployments.template_declarations import section
 from providers.emulator.deployments.template_resources import KIND
-from providers.emulator.deployments.template_types import Types
 from providers.emulator.http.messages import timestamp
 from providers.emulator.http.operations import CANCELED, FAILED, RUNNING, SUCCEEDED
 from providers.emulator.network.documents import guid

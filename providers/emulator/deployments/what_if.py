@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from providers.arm_templates.parameter_types import Types
+from providers.arm_templates.values import UNKNOWN, as_string, lowered
 from providers.emulator.deployments.complete_mode import top_level, unlisted
-from providers.emulator.deployments.functions.values import UNKNOWN, as_string, lowered
 from providers.emulator.deployments.preparation import COMPLETE
 from providers.emulator.deployments.template_declarations import section
-from providers.emulator.deployments.template_types import Types
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

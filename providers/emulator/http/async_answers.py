@@ -12,7 +12,7 @@ from providers.emulator.http.errors import ArmError, entity_missing
 from providers.emulator.http.messages import Reply, timestamp
 from providers.emulator.http.operations import FAILED, RUNNING, SUCCEEDED, Operation
 from providers.emulator.http.routes import Route
-from providers.simulated.model.scenario import Call
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from datetime import datetime

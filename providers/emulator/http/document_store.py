@@ -12,8 +12,8 @@ from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.locks import covers
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.locks import covers
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -11,15 +11,15 @@ from providers.documents import mapping_in
 from providers.emulator.http.document_store import DocumentStore
 from providers.emulator.http.operations import Operations
 from providers.emulator.http.throttle import Throttle
-from providers.simulated.model.locks import covers
-from providers.simulated.model.rng import SeededRng
+from providers.simulated.world.locks import covers
+from providers.simulated.world.rng import SeededRng
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from providers.emulator.http.routes import Router
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
     from providers.simulated.region import SimulatedRegion
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
     from providers.simulated.world.world import World
 
 GROUP = "Microsoft.Resources/resourceGroups"

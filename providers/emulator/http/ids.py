@@ -10,7 +10,7 @@ from providers.base import ScaleSetRef
 from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError, group_being_deleted, group_missing
 from providers.emulator.http.routes import segments
-from providers.simulated.model import error_texts, scale_sets
+from providers.simulated.world import error_texts, scale_sets
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

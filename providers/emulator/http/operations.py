@@ -12,13 +12,13 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from providers.base import ProvisioningState
-from providers.simulated.model.lifecycle import TRANSITIONS, Phase
-from providers.simulated.model.records import InstanceRecord, Problem
+from providers.simulated.world.lifecycle import TRANSITIONS, Phase
+from providers.simulated.world.records import InstanceRecord, Problem
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
     from providers.simulated.world.world import World
 
 _PREFIX = "operation:"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.emulator.http.errors import ArmError
-from providers.simulated.model import error_texts
+from providers.simulated.world import error_texts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

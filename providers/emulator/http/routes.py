@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Reply, Request
-    from providers.simulated.model.scenario import Call
+    from providers.simulated.world.scenario import Call
 
     Handler: TypeAlias = Callable[[Emulator, Request], Reply]
 

@@ -19,7 +19,7 @@ from providers.emulator.http.messages import timestamp
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from providers.simulated.model.clock import VirtualClock
+    from providers.simulated.world.clock import VirtualClock
 
 
 @dataclass(frozen=True, slots=True)

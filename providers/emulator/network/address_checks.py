@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError
+from providers.emulator.http.resource_rules import changed_children
 from providers.emulator.network.addresses import holder_of, is_usable, subnet_prefixes
 from providers.emulator.network.nics import configurations_of
 from providers.emulator.network.references import is_implied
-from providers.emulator.rules.resources import changed_children
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

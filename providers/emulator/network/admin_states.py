@@ -9,16 +9,15 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.network.documents import ADDRESSES, etag_of, guid
-from providers.simulated.model import error_texts
-from providers.simulated.model.scenario import PoolProblem
-from providers.simulated.world import attachments, backend_pools
+from providers.simulated.world import attachments, backend_pools, error_texts
+from providers.simulated.world.scenario import PoolProblem
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 POOLS = "backendAddressPools"
 

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.ids import known_region
+from providers.emulator.http.resource_rules import changed_children, check_network_name, check_zones
 from providers.emulator.network import types
 from providers.emulator.network.address_checks import check_configurations, check_nic
 from providers.emulator.network.addresses import prefixes_of
-from providers.emulator.rules.balancers import check_balancer
-from providers.emulator.rules.resources import changed_children, check_network_name, check_zones
-from providers.emulator.rules.security_rules import check_security_group
+from providers.emulator.network.balancer_rules import check_balancer
+from providers.emulator.network.security_rules import check_security_group
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

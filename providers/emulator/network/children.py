@@ -19,8 +19,8 @@ from providers.emulator.network.resources import existing, id_of, prepare, store
 from providers.emulator.network.types import GROUPS, KINDS, NAMESPACE, NETWORKS, NICS, Child, Kind
 from providers.emulator.network.usage import check_unused
 from providers.emulator.network.views import view
-from providers.simulated.model import locks
-from providers.simulated.model.scenario import Call
+from providers.simulated.world import locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.ids import tags_in
-from providers.simulated.model.documents import copy_document, copy_json
+from providers.simulated.world.documents import copy_document, copy_json
 
 if TYPE_CHECKING:
     from providers.emulator.network.types import Kind

@@ -18,17 +18,17 @@ from providers.emulator.network.nics import (
 )
 from providers.emulator.network.references import create_missing
 from providers.emulator.network.types import NAMESPACE, kind_of
-from providers.simulated.model.documents import references
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import InstanceRecord
 from providers.simulated.world import attachments
+from providers.simulated.world.documents import references
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import InstanceRecord
 from providers.simulated.world.resources import addresses_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
 
 _MARK = f"/providers/{NAMESPACE.lower()}/"
 

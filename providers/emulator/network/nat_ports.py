@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.companions import NatRange
+    from providers.simulated.world.companions import NatRange
 
 
 def add_ports(emulator: Emulator, balancer: str, properties: dict[str, Any]) -> None:

@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.network.addresses import private_address, release, release_public
 from providers.emulator.network.types import NICS, PUBLIC_ADDRESSES
-from providers.simulated.model.documents import copy_document, references
-from providers.simulated.model.locks import is_delete_locked
+from providers.simulated.world.documents import copy_document, references
+from providers.simulated.world.locks import is_delete_locked
 from providers.simulated.world.resources import NIC_RESERVED_SECONDS, address_id, is_nic
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import InstanceRecord, Resource
+    from providers.simulated.world.records import InstanceRecord, Resource
 
 # Properties that concern the VM's use of the NIC, not the NIC itself.
 _OF_THE_VM = ("deleteOption", "primary", "ipConfigurations", "networkInterfaceConfigurations")

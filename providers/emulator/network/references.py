@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.http.ids import CREATED_BY_CLIENT, same_location
+from providers.emulator.http.resource_rules import reference_missing
 from providers.emulator.http.routes import segments
 from providers.emulator.network.types import BALANCERS, GATEWAYS, KINDS, NAMESPACE, NETWORKS, Kind
-from providers.emulator.rules.resources import reference_missing
-from providers.simulated.model.documents import references
+from providers.simulated.world.documents import references
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

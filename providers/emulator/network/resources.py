@@ -13,6 +13,11 @@ from providers.emulator.http.ids import check_group, check_writable, ref_in, tag
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.paging import paged
 from providers.emulator.http.preconditions import check_preconditions
+from providers.emulator.http.resource_rules import (
+    changed_children,
+    check_location,
+    check_not_deleted,
+)
 from providers.emulator.http.routes import Route
 from providers.emulator.network.addresses import check_free_address, release_public
 from providers.emulator.network.admin_states import check_readable
@@ -41,8 +46,7 @@ from providers.emulator.network.types import (
 )
 from providers.emulator.network.usage import check_deletable, check_unused
 from providers.emulator.network.views import view
-from providers.emulator.rules.resources import changed_children, check_location, check_not_deleted
-from providers.simulated.model import locks
+from providers.simulated.world import locks
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

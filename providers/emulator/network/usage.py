@@ -22,8 +22,8 @@ from providers.emulator.network.types import (
     SECURITY_LABELS,
     kind_of,
 )
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.documents import references
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.documents import references
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

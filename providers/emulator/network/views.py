@@ -22,7 +22,7 @@ from providers.emulator.network.types import (
     ROUTE_TABLES,
     kind_of,
 )
-from providers.simulated.model.documents import references
+from providers.simulated.world.documents import references
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -1,1 +1,1 @@
-"""Subscriptions, resource groups, locks, and lists of all resources."""
+"""Subscriptions, resource groups, locks, identities, backup, and lists and queries of all resources."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.emulator.stored.lookup import SUBSCRIPTION
+from providers.emulator.http.stored_lookup import SUBSCRIPTION
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator

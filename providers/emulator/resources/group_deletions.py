@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
-from providers.emulator.disks import documents as disks
+from providers.emulator.compute import disk_documents as disks
 from providers.emulator.http.errors import ArmError
 from providers.emulator.network.resources import release_parts
 from providers.emulator.network.usage import dependents_of
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.locks import covers
 from providers.simulated.world import attachments
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.locks import covers
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -22,9 +22,9 @@ from providers.emulator.http.messages import Reply
 from providers.emulator.http.paging import paged
 from providers.emulator.http.routes import Route
 from providers.emulator.resources import group_deletions
-from providers.simulated.model import locks
-from providers.simulated.model.locks import covers
-from providers.simulated.model.scale_sets import check_tags
+from providers.simulated.world import locks
+from providers.simulated.world.locks import covers
+from providers.simulated.world.scale_sets import check_tags
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator

@@ -20,12 +20,11 @@ from providers.emulator.http.ids import check_group, tags_in
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.paging import paged_rows
 from providers.emulator.http.routes import Route
+from providers.emulator.http.stored_lookup import is_resource, resource, send
 from providers.emulator.scale_sets.set_bodies import set_document
-from providers.emulator.stored.lookup import is_resource, resource, send
-from providers.simulated.model import locks, scale_sets
-from providers.simulated.model.locks import covers
-from providers.simulated.world import attachments
+from providers.simulated.world import attachments, locks, scale_sets
 from providers.simulated.world.events import with_tag_changes
+from providers.simulated.world.locks import covers
 from providers.simulated.world.resources import is_disk
 
 if TYPE_CHECKING:
@@ -34,7 +33,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
     from providers.emulator.http.paging import Row
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 # The properties that ARM's own copy of a resource has.
 _SHOWN = ("id", "name", "type", "location", "tags", "sku", "zones", "identity", "managedBy", "kind")

@@ -10,13 +10,13 @@ from providers.emulator.http.errors import ArmError
 from providers.emulator.http.filters import parse_filter
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.emulator.stored.lookup import check_scope
-from providers.simulated.model.locks import covers
+from providers.emulator.http.stored_lookup import check_scope
+from providers.simulated.world.locks import covers
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import LockRecord
+    from providers.simulated.world.records import LockRecord
 
 _KIND = "Microsoft.Authorization/locks"
 

@@ -11,7 +11,7 @@ from urllib.parse import unquote
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.monitoring.interface import Aggregation, MetricQuestion
+from providers.monitoring import Aggregation, MetricQuestion
 from providers.simulated.world import metrics
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.monitoring.interface import MetricSeries
+    from providers.monitoring import MetricSeries
 
 _TYPE = "Microsoft.Insights/metrics"
 _SPLIT = re.compile(r"(\w+) eq '\*'")

@@ -17,20 +17,19 @@ from providers.emulator.http.errors import (
 )
 from providers.emulator.http.ids import check_group
 from providers.emulator.http.messages import Reply
+from providers.emulator.http.resource_rules import not_emulated
 from providers.emulator.http.routes import Route
+from providers.emulator.http.stored_lookup import GROUP, resource
 from providers.emulator.network.nics import declared_resources
 from providers.emulator.resources.groups import check_not_deleting
-from providers.emulator.rules.resources import not_emulated
-from providers.emulator.stored.lookup import GROUP, resource
-from providers.simulated.model import locks
-from providers.simulated.model.lifecycle import TRANSITIONS
-from providers.simulated.model.locks import covers
-from providers.simulated.world import attachments
+from providers.simulated.world import attachments, locks
+from providers.simulated.world.lifecycle import TRANSITIONS
+from providers.simulated.world.locks import covers
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
 
 _GROUP_ID = re.compile(r"/subscriptions/([^/]+)/resourceGroups/([^/]+)", re.IGNORECASE)
 # "Move operation support for resources" lists these as not movable.

@@ -13,16 +13,16 @@ from providers.documents import mapping_in, without_gc
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
-from providers.emulator.resources.graph.columns import QueryError
-from providers.emulator.resources.graph.operators import Query
-from providers.emulator.resources.graph.scalars import as_json
+from providers.emulator.resources.kql_columns import QueryError
+from providers.emulator.resources.kql_operators import Query
+from providers.emulator.resources.kql_scalars import as_json
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.emulator.resources.graph.operators import Table
+    from providers.emulator.resources.kql_operators import Table
 
 _MOST = 1000
 

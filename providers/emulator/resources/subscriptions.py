@@ -8,9 +8,9 @@ from providers import regions
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route, segments
+from providers.emulator.http.stored_locations import display_name
 from providers.emulator.http.versions import COMPUTE_VERSIONS
 from providers.emulator.resources.empty_lists import TYPES
-from providers.emulator.stored.locations import display_name
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator

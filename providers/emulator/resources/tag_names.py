@@ -12,8 +12,8 @@ from providers.emulator.http.errors import (
 )
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
+from providers.emulator.http.stored_lookup import SUBSCRIPTION
 from providers.emulator.resources.lists import documents_below, tags_of
-from providers.emulator.stored.lookup import SUBSCRIPTION
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from providers.base import PowerOperation, Priority
 from providers.documents import mapping_in
+from providers.emulator.compute.os_state import check_can_run
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import (
     entity_missing,
@@ -15,25 +16,24 @@ from providers.emulator.http.errors import (
 from providers.emulator.http.messages import Reply, timestamp
 from providers.emulator.http.operations import Operation
 from providers.emulator.http.routes import Route
-from providers.emulator.images.os_state import check_can_run
+from providers.emulator.http.stored_lookup import GROUP
+from providers.emulator.http.stored_values import choice
 from providers.emulator.scale_sets import uniform_vms, upgrades
 from providers.emulator.scale_sets.capacity import active_members
 from providers.emulator.scale_sets.set_bodies import KIND, model_of
 from providers.emulator.scale_sets.sets import existing_set
-from providers.emulator.stored.lookup import GROUP
-from providers.emulator.stored.values import choice
-from providers.simulated.actions.old_sets import instance_id, vm_id
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.lifecycle import AZURE_STATES, POWER_RULES, TRANSITIONS, UNCHANGED_IN
-from providers.simulated.model.scenario import Call
+from providers.simulated.old_sets import instance_id, vm_id
+from providers.simulated.world import error_texts, locks
 from providers.simulated.world.events import can_be_evicted, evict
+from providers.simulated.world.lifecycle import AZURE_STATES, POWER_RULES, TRANSITIONS, UNCHANGED_IN
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
 
 _POLL_SECONDS = 30.0
 _OPERATIONS = {one.value: one for one in PowerOperation} | {"reimageall": PowerOperation.REIMAGE}

@@ -13,11 +13,10 @@ from typing import TYPE_CHECKING, cast
 
 from providers.base import InstanceRequest, Priority
 from providers.documents import mapping_in, mappings_in
-from providers.emulator.images import sources
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.world import extensions
+from providers.emulator.compute import image_sources
+from providers.simulated.world import error_texts, extensions, locks
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.lifecycle import Phase
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
     from providers.base import Document
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.scale_sets.set_bodies import SetModel
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
 
 # Assumed: seconds until the guest agent of a new VM starts to install the profile's extensions.
 _BOOT_SECONDS = 30.0
@@ -43,8 +42,8 @@ def check_growth(emulator: Emulator, record: ScaleSetRecord, model: SetModel, mo
         raise error_texts.size_not_for_flexible(facts.name, record.ref.name)
     if more <= 0:
         return
-    sources.with_content(
-        model.profile, sources.content_for(emulator, model.profile, record.ref.location)
+    image_sources.with_content(
+        model.profile, image_sources.content_for(emulator, model.profile, record.ref.location)
     )
     # Azure compares all new VMs together with the quota, and refuses them at once (409).
     all_vms = replace(facts, vcpus=facts.vcpus * more)
@@ -111,7 +110,7 @@ def _create_member(emulator: Emulator, record: ScaleSetRecord, model: SetModel) 
     priority = _next_priority(model, existing)
     spot = priority is Priority.SPOT
     stamp = {} if record.is_uniform else {"VirtualMachineProfileTimeCreated": stamped}
-    content = sources.content_for(emulator, model.profile, record.ref.location)
+    content = image_sources.content_for(emulator, model.profile, record.ref.location)
     request = InstanceRequest(
         name=name,
         zone=_smallest_zone(record, existing),
@@ -124,7 +123,7 @@ def _create_member(emulator: Emulator, record: ScaleSetRecord, model: SetModel) 
         eviction_policy=str(model.profile.get("evictionPolicy") or "Deallocate") if spot else None,
     )
     emulator.region.create(record.ref, request)
-    sources.record_version(emulator, record.ref.instance_id(name), content)
+    image_sources.record_version(emulator, record.ref.instance_id(name), content)
     _install_extensions(emulator, record, name, model)
     return record.ref.instance_id(name).lower()
 
@@ -175,8 +174,10 @@ def _next_priority(model: SetModel, existing: list[InstanceRecord]) -> Priority:
     return Priority.REGULAR if regular_count < regular else Priority.SPOT
 
 
-def _document(model: SetModel, content: sources.Content | None, digits: str) -> dict[str, object]:
-    document = copy_document(sources.with_content(model.profile, content))
+def _document(
+    model: SetModel, content: image_sources.Content | None, digits: str
+) -> dict[str, object]:
+    document = copy_document(image_sources.with_content(model.profile, content))
     for name in ("priority", "evictionPolicy", "extensionProfile", "timeCreated"):
         document.pop(name, None)
     profile = copy_document(mapping_in(document, "osProfile"))

@@ -18,17 +18,17 @@ from providers.emulator.scale_sets import uniform_vms
 from providers.emulator.scale_sets.capacity import active_members
 from providers.emulator.scale_sets.set_bodies import KIND, model_of, set_document, store_model
 from providers.emulator.scale_sets.sets import existing_set, not_for_flexible
-from providers.simulated.actions.old_sets import vm_id
-from providers.simulated.model.locks import check_delete, covers
-from providers.simulated.model.scale_sets import MAX_MEMBERS
-from providers.simulated.model.scenario import Call
+from providers.simulated.old_sets import vm_id
+from providers.simulated.world.locks import check_delete, covers
+from providers.simulated.world.scale_sets import MAX_MEMBERS
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
 
 _BATCH_POLL = 30.0
 # Recorded: pages have 120 VMs.

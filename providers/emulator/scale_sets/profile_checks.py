@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.emulator.disks.vm_disks import is_windows
-from providers.emulator.rules.machines import check_fits_size, check_new_machine
-from providers.emulator.rules.marketplace import check_image
+from providers.emulator.compute.machine_rules import check_fits_size, check_new_machine
+from providers.emulator.compute.marketplace_rules import check_image
+from providers.emulator.compute.vm_disks import is_windows
 from providers.simulated.world.images import image_of
 
 if TYPE_CHECKING:
     from providers.emulator.scale_sets.set_bodies import SetModel
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.scenario import Scenario
 
 
 def check_profile(scenario: Scenario, model: SetModel, before: SetModel) -> None:

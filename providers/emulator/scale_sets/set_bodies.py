@@ -14,18 +14,18 @@ from typing import TYPE_CHECKING
 from providers.base import ProvisioningState
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.os_profiles import os_profile
-from providers.emulator.disks.vm_disks import is_windows
+from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.http.messages import timestamp
-from providers.emulator.identities.managed import ids_of
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.lifecycle import Phase
+from providers.emulator.resources.managed_identities import ids_of
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.lifecycle import Phase
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
 
 KIND = "Microsoft.Compute/virtualMachineScaleSets"
 

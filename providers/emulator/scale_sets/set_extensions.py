@@ -14,20 +14,20 @@ from providers.emulator.http.errors import (
 from providers.emulator.http.ids import check_group
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
+from providers.emulator.http.stored_handlers import parent_missing, start_operation
+from providers.emulator.http.stored_lookup import GROUP
+from providers.emulator.http.stored_values import without_nulls
 from providers.emulator.scale_sets import upgrades
 from providers.emulator.scale_sets.set_bodies import KIND, model_of, store_model
-from providers.emulator.stored.handlers import parent_missing, start_operation
-from providers.emulator.stored.lookup import GROUP
-from providers.emulator.stored.values import without_nulls
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.scenario import Call
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
 
 
 def put(emulator: Emulator, request: Request) -> Reply:

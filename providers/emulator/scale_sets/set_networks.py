@@ -10,12 +10,12 @@ from providers.emulator.http.errors import (
 )
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
+from providers.emulator.http.stored_lookup import GROUP, resource
 from providers.emulator.network.nics import attached
 from providers.emulator.scale_sets.set_bodies import KIND
 from providers.emulator.scale_sets.sets import existing_set
 from providers.emulator.scale_sets.uniform_vms import existing_vm
-from providers.emulator.stored.lookup import GROUP, resource
-from providers.simulated.actions.old_sets import vm_id
+from providers.simulated.old_sets import vm_id
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

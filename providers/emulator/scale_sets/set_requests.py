@@ -11,12 +11,12 @@ from providers.documents import mapping_in
 from providers.emulator.http.errors import ArmError, property_fixed, required
 from providers.emulator.http.ids import tags_in
 from providers.emulator.scale_sets.set_bodies import SetModel, properties_to_store
-from providers.simulated.model import error_texts, scale_sets
-from providers.simulated.model.documents import copy_document
+from providers.simulated.world import error_texts, scale_sets
+from providers.simulated.world.documents import copy_document
 
 if TYPE_CHECKING:
     from providers import regions
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,9 +35,9 @@ from providers.emulator.scale_sets.set_bodies import (
 )
 from providers.emulator.scale_sets.set_requests import wanted_set
 from providers.errors import ProviderError
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.lifecycle import AZURE_STATES
-from providers.simulated.model.scenario import Call
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.lifecycle import AZURE_STATES
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from providers import regions
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import ScaleSetRecord
+    from providers.simulated.world.records import ScaleSetRecord
 
 # Recorded delays between status requests: 61 s for a creation, 37 s for a change.
 _CREATE_POLL, _OTHER_POLL = 61.0, 37.0

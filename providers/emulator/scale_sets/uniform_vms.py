@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.vm_bodies import vm_document
 from providers.emulator.compute.vm_changes import store, updated_vm
+from providers.emulator.compute.vm_disks import storage_profile
 from providers.emulator.compute.vm_requests import wanted_vm
 from providers.emulator.compute.vm_views import instance_view
-from providers.emulator.disks.vm_disks import storage_profile
 from providers.emulator.http.errors import ArmError, entity_missing
 from providers.emulator.http.messages import Reply
 from providers.emulator.http.routes import Route
@@ -21,16 +21,16 @@ from providers.emulator.scale_sets.capacity import active_members
 from providers.emulator.scale_sets.set_bodies import KIND, model_of, set_document, unique_id
 from providers.emulator.scale_sets.sets import existing_set, not_for_flexible
 from providers.emulator.scale_sets.upgrades import is_latest
-from providers.simulated.actions.old_sets import instance_id, vm_id
-from providers.simulated.model import locks
-from providers.simulated.model.scenario import Call
+from providers.simulated.old_sets import instance_id, vm_id
+from providers.simulated.world import locks
+from providers.simulated.world.scenario import Call
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
 
 _UPDATE_DOMAINS = 5
 _POLICY = ("protectFromScaleIn", "protectFromScaleSetActions")

@@ -12,24 +12,23 @@ from typing import TYPE_CHECKING
 
 from providers.base import PowerOperation
 from providers.documents import mapping_in, mappings_in
+from providers.emulator.compute import image_sources
 from providers.emulator.compute.vm_changes import store, updated_vm
+from providers.emulator.compute.vm_disks import storage_profile
 from providers.emulator.compute.vm_requests import wanted_vm
-from providers.emulator.disks.vm_disks import storage_profile
-from providers.emulator.images import sources
+from providers.emulator.http.stored_values import without_nulls
 from providers.emulator.scale_sets.capacity import active_members, identity_ids
 from providers.emulator.scale_sets.set_bodies import model_of, shown_profile
-from providers.emulator.stored.values import without_nulls
 from providers.errors import ProviderError
-from providers.simulated.model import error_texts
-from providers.simulated.model.lifecycle import POWER_RULES, TRANSITIONS
-from providers.simulated.world import extensions, images
+from providers.simulated.world import error_texts, extensions, images
+from providers.simulated.world.lifecycle import POWER_RULES, TRANSITIONS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.scale_sets.set_bodies import SetModel
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
 
 SECONDS = 20.0
 """Assumed duration of an upgrade without a new image. Extensions are installed in that time."""
@@ -137,7 +136,7 @@ def upgrade(emulator: Emulator, record: ScaleSetRecord, vm: InstanceRecord) -> N
 
 def _new_image(emulator: Emulator, model: SetModel, vm: InstanceRecord) -> str | None:
     """The version of the model's image (empty if it has none); None if the VM has that image already."""
-    content = sources.content_for(emulator, model.profile, vm.ref.location)
+    content = image_sources.content_for(emulator, model.profile, vm.ref.location)
     scenario = emulator.region.scenario
     version = (
         content.version

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
 from providers.errors import Conflict, Rejected
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.documents import copy_document
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.documents import copy_document
 from providers.simulated.world.resources import NIC_RESERVED_SECONDS, addresses_of, is_disk, is_nic
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from providers.simulated.world.world import World
 
 LAST_USED = "LastOwnershipUpdateTime"

@@ -8,19 +8,18 @@ from typing import TYPE_CHECKING
 from providers.base import Health
 from providers.documents import mapping_in
 from providers.errors import pool_without_probe
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.capacity import zone_is_down
-from providers.simulated.model.documents import references
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import PoolProblem
-from providers.simulated.world import attachments, health
+from providers.simulated.world import attachments, error_texts, health, locks
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.documents import references
+from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.resources import is_nic
+from providers.simulated.world.scenario import PoolProblem
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from providers.base import ScaleSetRef, TrafficChange
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from providers.simulated.world.world import World
 
 

@@ -6,19 +6,19 @@ from typing import TYPE_CHECKING, Any
 
 from providers.base import Health
 from providers.catalog import NatRule
-from providers.companions.interface import parent_of
+from providers.companions import parent_of
 from providers.documents import mapping_in, mappings_in
 from providers.errors import Rejected
-from providers.simulated.model.capacity import zone_is_down
-from providers.simulated.model.companions import NatRange
-from providers.simulated.model.documents import references
-from providers.simulated.model.lifecycle import Phase
 from providers.simulated.world import backend_pools, health
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.companions import NatRange
+from providers.simulated.world.documents import references
+from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from providers.simulated.world.world import World
 
 

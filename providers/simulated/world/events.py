@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from providers.base import InstanceRequest, Priority
 from providers.documents import mapping_in
-from providers.simulated.model.lifecycle import POWER_RULES, WITHOUT_HOST, Phase
-from providers.simulated.model.scenario import Eviction, ForeignEdit, ForeignInstance
 from providers.simulated.world import instances
+from providers.simulated.world.lifecycle import POWER_RULES, WITHOUT_HOST, Phase
 from providers.simulated.world.resources import detached_disks, is_nic, is_os_disk
+from providers.simulated.world.scenario import Eviction, ForeignEdit, ForeignInstance
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.simulated.model.records import InstanceRecord, ScaleSetRecord
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.records import InstanceRecord, ScaleSetRecord
+    from providers.simulated.world.scenario import Scenario
     from providers.simulated.world.world import World
 
 Event: TypeAlias = Eviction | ForeignInstance | ForeignEdit

@@ -6,18 +6,18 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.base import Extension, Failure, PowerState, ProvisioningState
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.faults import check_changeable
-from providers.simulated.model.lifecycle import AZURE_STATES, Phase
-from providers.simulated.model.records import ExtensionRecord
-from providers.simulated.model.scenario import InPlace
+from providers.simulated.world import error_texts, locks
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.faults import check_changeable
+from providers.simulated.world.lifecycle import AZURE_STATES, Phase
+from providers.simulated.world.records import ExtensionRecord
+from providers.simulated.world.scenario import InPlace
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.simulated.model.clock import VirtualClock
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.clock import VirtualClock
+    from providers.simulated.world.records import InstanceRecord
     from providers.simulated.world.world import World
 
 # Assumed: seconds that it takes to install and to remove an extension.

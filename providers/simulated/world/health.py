@@ -9,17 +9,16 @@ from typing import TYPE_CHECKING
 
 from providers.base import Health, PowerOperation
 from providers.documents import mapping_in
-from providers.simulated.model import error_texts
-from providers.simulated.model.lifecycle import INSTALL_PATCHES, NEW_HOST, Phase
-from providers.simulated.model.records import PlannedFailure
-from providers.simulated.model.scenario import Cure, TemplateOutcome
-from providers.simulated.world import extensions, images
+from providers.simulated.world import error_texts, extensions, images
+from providers.simulated.world.lifecycle import INSTALL_PATCHES, NEW_HOST, Phase
+from providers.simulated.world.records import PlannedFailure
+from providers.simulated.world.scenario import Cure, TemplateOutcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from providers.simulated.model.records import InstanceRecord
-    from providers.simulated.model.scenario import BadTemplate, HealthFault, Scenario
+    from providers.simulated.world.records import InstanceRecord
+    from providers.simulated.world.scenario import BadTemplate, HealthFault, Scenario
 
 _BOOTS = frozenset({*PowerOperation, INSTALL_PATCHES})
 """After each of these operations, a VM that runs again has booted."""

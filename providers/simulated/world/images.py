@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
 from providers.images import ImageKind, parse_image
-from providers.simulated.model import error_texts
+from providers.simulated.world import error_texts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.images import Image
-    from providers.simulated.model.scenario import ImageChange, Scenario
+    from providers.simulated.world.scenario import ImageChange, Scenario
 
 _FIRST_GALLERY_VERSION = "1.0.0"
 

@@ -15,12 +15,19 @@ from providers.base import (
     ProvisioningState,
 )
 from providers.documents import NamedDocument, mapping_in
-from providers.simulated.model import error_texts, scale_sets
-from providers.simulated.model.capacity import not_offered, zone_is_down
-from providers.simulated.model.documents import copy_document
-from providers.simulated.model.lifecycle import AZURE_STATES, Phase
-from providers.simulated.model.records import CurrentPhase, InstanceRecord
-from providers.simulated.world import attachments, extensions, health, maintenance, resources
+from providers.simulated.world import (
+    attachments,
+    error_texts,
+    extensions,
+    health,
+    maintenance,
+    resources,
+    scale_sets,
+)
+from providers.simulated.world.capacity import not_offered, zone_is_down
+from providers.simulated.world.documents import copy_document
+from providers.simulated.world.lifecycle import AZURE_STATES, Phase
+from providers.simulated.world.records import CurrentPhase, InstanceRecord
 from providers.sizes import size_facts
 
 if TYPE_CHECKING:
@@ -30,10 +37,10 @@ if TYPE_CHECKING:
 
     from providers.base import InstanceRequest, ScaleSetRef, SizeFacts
     from providers.documents import Places
-    from providers.simulated.model.clock import VirtualClock
-    from providers.simulated.model.records import ScaleSetRecord
-    from providers.simulated.model.rng import SeededRng
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.clock import VirtualClock
+    from providers.simulated.world.records import ScaleSetRecord
+    from providers.simulated.world.rng import SeededRng
+    from providers.simulated.world.scenario import Scenario
 
     _Facts: TypeAlias = tuple[str, Priority, Phase, int | None, str | None]
     """What a VM adds to its document: size, priority, phase, fault domain and eviction policy."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from providers.simulated.model.lifecycle import NEW_HOST, Phase
+from providers.simulated.world.lifecycle import NEW_HOST, Phase
 
 if TYPE_CHECKING:
-    from providers.simulated.model.records import InstanceRecord
-    from providers.simulated.model.scenario import Maintenance, Scenario
+    from providers.simulated.world.records import InstanceRecord
+    from providers.simulated.world.scenario import Maintenance, Scenario
 
 _MOVING = frozenset({Phase.REDEPLOYING, Phase.MAINTAINING})
 

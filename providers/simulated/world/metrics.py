@@ -6,14 +6,14 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from providers.errors import Forbidden, Rejected
-from providers.monitoring.interface import READ_PERMISSION, MetricSeries
+from providers.monitoring import READ_PERMISSION, MetricSeries
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
-    from providers.monitoring.interface import MetricQuestion
-    from providers.simulated.model.scenario import MetricValue
+    from providers.monitoring import MetricQuestion
+    from providers.simulated.world.scenario import MetricValue
     from providers.simulated.world.world import World
 
 DIMENSION = "VMName"

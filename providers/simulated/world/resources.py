@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
-from providers.simulated.model import error_texts
-from providers.simulated.model.documents import references
-from providers.simulated.model.records import OrphanRecord, Resource
+from providers.simulated.world import error_texts
+from providers.simulated.world.documents import references
+from providers.simulated.world.records import OrphanRecord, Resource
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
     from providers.base import InstanceRequest, ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord
-    from providers.simulated.model.rng import SeededRng
+    from providers.simulated.world.records import InstanceRecord
+    from providers.simulated.world.rng import SeededRng
     from providers.simulated.world.world import World
 
 # Azure: the NIC of a failed creation is reserved for its VM for three minutes.

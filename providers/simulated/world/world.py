@@ -10,35 +10,34 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.base import ProvisioningState
-from providers.simulated.model import error_texts, locks
-from providers.simulated.model.capacity import zone_is_down
-from providers.simulated.model.faults import Faults, failed_allocation
-from providers.simulated.model.lifecycle import STARTING_UP, TRANSITIONS, Phase
-from providers.simulated.model.records import (
+from providers.simulated.world import attachments, error_texts, events, locks, resources
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.faults import Faults, failed_allocation
+from providers.simulated.world.lifecycle import STARTING_UP, TRANSITIONS, Phase
+from providers.simulated.world.records import (
     CurrentPhase,
     DeletedInstance,
     LockRecord,
     PastOperation,
 )
-from providers.simulated.model.scenario import Allocation
-from providers.simulated.model.vm_index import VmIndex
-from providers.simulated.world import attachments, events, resources
+from providers.simulated.world.scenario import Allocation
+from providers.simulated.world.vm_index import VmIndex
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import TypeAlias
 
     from providers.base import ScaleSetRef
-    from providers.simulated.model.clock import VirtualClock
-    from providers.simulated.model.records import (
+    from providers.simulated.world.clock import VirtualClock
+    from providers.simulated.world.records import (
         InstanceRecord,
         OrphanRecord,
         PlannedFailure,
         ScaleSetRecord,
     )
-    from providers.simulated.model.rng import SeededRng
-    from providers.simulated.model.saved_state import Saved
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.rng import SeededRng
+    from providers.simulated.world.saved_state import Saved
+    from providers.simulated.world.scenario import Scenario
 
     TransitionListener: TypeAlias = Callable[
         [str, InstanceRecord | ScaleSetRecord | None, float], None

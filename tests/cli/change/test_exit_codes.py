@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from controller.cli.inspect.pass_results import end_code, error_lines, exit_code
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.handlers.pass_results import end_code, error_lines, exit_code
+from controller.cli.output.exit_codes import Exit
 from controller.core.model.reasons import Blocked, Prevented
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.outcome import Verb, accepted, refused
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.converge import EndReason
+from controller.engine.execute.outcome import Verb, accepted, refused
+from controller.engine.pass_report import PassReport
 from providers.errors import Locked, Rejected, Throttled, Transient
 from tests.cli.output import example_plans
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.terminal.exit_codes import Exit
+from controller.cli.output.exit_codes import Exit
 
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell

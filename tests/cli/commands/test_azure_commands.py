@@ -19,7 +19,7 @@ from providers.emulator.http.emulator import Emulator, Settings
 from providers.emulator.http.messages import Reply, Request
 from providers.emulator.server import ScaledClock, Server
 from providers.emulator.services import make_emulator
-from providers.simulated.model.scenario import KnownSubnet, Scenario
+from providers.simulated.world.scenario import KnownSubnet, Scenario
 from tests.cli.command_line import Shell
 from tests.providers.region_setup import REF, an_empty_region, instance_names
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from controller.cli import main
-from controller.cli.options import config_file
+from controller.cli.config import config_file
 from tests.cli.command_line import Shell
 from tests.harness.fakes.daemon_process import AS_SERVICE
 

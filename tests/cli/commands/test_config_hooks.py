@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
 from tests.cli.command_line import Shell
 from tests.harness.source_files import ROOT
 

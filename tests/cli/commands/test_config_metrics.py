@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from controller.engine.metrics.reading import parse_document
+from controller.engine.metric_sources.reading import parse_document
 from tests.cli.command_line import Shell
 from tests.docs.pages import DOCS, blocks
 from tests.harness.builders import NOW

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.simulation.run_demo import demo_fleets
+from controller.cli.simulate.run_demo import demo_fleets
 from tests.cli.golden_transcripts import check_transcript, longest_line
 
 if TYPE_CHECKING:

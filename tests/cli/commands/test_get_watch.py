@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from controller.cli.inspect.fetch_items import ViewResult
-from controller.cli.inspect.watch_fleets import heading
+from controller.cli.handlers.fetch_items import ViewResult
+from controller.cli.handlers.watch_fleets import heading
 from controller.cli.output.get_tables import Item
 from controller.cli.output.live_view import fitting
 from tests.cli.command_line import Shell

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from providers.azure.summary.scale_set_lists import MIN_CALLS
+from providers.azure.scale_set_lists import MIN_CALLS
 from tests.cli.commands.test_azure_commands import Recorder, serving
 
 if TYPE_CHECKING:

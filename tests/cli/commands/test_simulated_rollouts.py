@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.sources.git.command import git
+from controller.sources.git_command import git
 
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell

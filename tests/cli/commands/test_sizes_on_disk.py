@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from providers.simulated.model.scenario import NotOffered
+from providers.simulated.world.scenario import NotOffered
 from tests.cli.commands.test_azure_commands import serving
 
 if TYPE_CHECKING:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.inspect.fetch_items import ViewRequest
+from controller.cli.handlers.fetch_items import ViewRequest
+from controller.cli.handlers.top import changes, frame, samples
 from controller.cli.options.definitions import ProviderOptions
-from controller.cli.polling.top import changes, frame, samples
-from controller.cli.terminal.printer import Printer
-from controller.cli.terminal.screen import Screen
+from controller.cli.output.printer import Printer
+from controller.cli.output.screen import Screen
 from providers.simulated.region_file import open_region
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.state_setup import named_fleet

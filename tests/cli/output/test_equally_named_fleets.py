@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.inspect.fetch_items import ViewRequest, ViewResult
-from controller.cli.inspect.wait_for_fleets import _Waiting
+from controller.cli.handlers.fetch_items import ViewRequest, ViewResult
+from controller.cli.handlers.wait import _Waiting
 from controller.cli.options.definitions import ProviderOptions
 from controller.cli.options.wait_conditions import parse_goal
 from controller.cli.output.daemon_text import DaemonDescriptions
-from controller.cli.terminal.printer import Printer
-from controller.core.desired.accepted_specs import AcceptedSpec, key_of
-from controller.core.report.conditions import conditions_after
-from controller.core.report.event_log import EventLog, record
-from controller.core.report.events import Event, EventReason
+from controller.cli.output.printer import Printer
+from controller.core.acceptance.accepted_specs import AcceptedSpec, key_of
+from controller.core.model.events import Event, EventReason
+from controller.core.status.conditions import conditions_after
+from controller.core.status.event_log import EventLog, record
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
 from controller.web.api import fleet_item

@@ -9,8 +9,8 @@ import pytest
 from controller.formats.views.error_explanations import explain_failure
 from providers.azure_errors import explained_error
 from providers.errors import Forbidden, ProviderError
-from providers.simulated.model import error_texts
-from providers.simulated.model.scenario import Allocation
+from providers.simulated.world import error_texts
+from providers.simulated.world.scenario import Allocation
 
 _LATER = datetime(2026, 11, 21, 12, tzinfo=UTC)
 

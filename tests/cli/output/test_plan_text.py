@@ -10,7 +10,7 @@ import pytest
 
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import plan_text
-from controller.cli.terminal.screen import Screen
+from controller.cli.output.screen import Screen
 from controller.core.later_steps import with_later_steps
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Blocked, Prevented, Reason

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.cli.output.progress import FleetProgress, LineProgress
+from controller.cli.output.screen import Screen
 from controller.cli.output.zone_picture import DomainRow, Letter
-from controller.cli.terminal.screen import Screen
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.report.status import compute_status
-from controller.engine.reconcile.outcome import Verb, accepted, refused
-from controller.engine.reconcile.pass_report import PassReport
+from controller.core.status.status import compute_status
+from controller.engine.execute.outcome import Verb, accepted, refused
+from controller.engine.pass_report import PassReport
 from providers.base import ProvisioningState
 from providers.errors import NoCapacity, Transient
 from tests.cli.output import example_plans

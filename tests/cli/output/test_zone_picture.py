@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.cli.output.screen import Screen
 from controller.cli.output.zone_picture import (
     DomainRow,
     Letter,
@@ -15,7 +16,6 @@ from controller.cli.output.zone_picture import (
     planned_rows,
     scale_of,
 )
-from controller.cli.terminal.screen import Screen
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.spec.values import Hold
 from providers.base import Health, ProvisioningState

@@ -6,10 +6,10 @@ import json
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from controller.engine.importing.adoption_check import checked
-from controller.engine.importing.reading import Reader
-from controller.engine.reconcile.reconciler import reconcile_once
-from controller.formats.importing.fleet_spec import describe, fleet_name
+from controller.engine.reconciler import reconcile_once
+from controller.importing.adoption_check import checked
+from controller.importing.fleet_spec import describe, fleet_name
+from controller.importing.reading import Reader
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
 from providers.azure.http.pipeline import ConnectionOptions, Endpoint
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from controller.core.model.steps import Plan
-    from controller.formats.importing.valid_spec import ImportedSpec
+    from controller.importing.valid_spec import ImportedSpec
     from providers.emulator.http.emulator import Emulator
 
 SUBSCRIPTION = "00000000-0000-0000-0000-000000000000"

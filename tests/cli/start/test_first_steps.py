@@ -14,8 +14,8 @@ import jsonschema
 import pytest
 
 from controller.cli.command_table import COMMANDS
-from controller.spec.diagnostics.codes import MEANINGS, Code
-from controller.spec.diagnostics.remedies import REMEDIES
+from controller.spec.error_codes import MEANINGS, Code
+from controller.spec.error_remedies import REMEDIES
 from tests.cli.command_line import Shell
 from tests.cli.golden_transcripts import check_transcript
 from tests.cli.start.existing_sets import KEY, parsed

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controller.formats.importing.inventory import CannotImportError, UnsuitableError
+from controller.importing.inventory import CannotImportError, UnsuitableError
 from providers.errors import Forbidden, ProviderError
 from tests.cli.start.existing_sets import (
     GROUP,

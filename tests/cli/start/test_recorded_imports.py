@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from controller.core.members.drift import _compare
-from controller.formats.importing.fleet_spec import describe
-from controller.formats.importing.inventory import Inventory, UnsuitableError, at, text
-from controller.formats.importing.valid_spec import finish
+from controller.core.lifecycle.drift import _compare
+from controller.importing.fleet_spec import describe
+from controller.importing.inventory import Inventory, UnsuitableError, at, text
+from controller.importing.valid_spec import finish
 from providers.base import ScaleSetRef
 from tests.cli.start.existing_sets import SUBNET, SUBSCRIPTION
 from tests.harness.conformance.corpus_gate import the_corpus

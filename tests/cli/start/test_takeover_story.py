@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.formats.importing.export import Exported, import_blocks
+from controller.importing.export import Exported, import_blocks
 from tests.cli.commands.test_azure_commands import Arm, serving
 from tests.cli.golden_transcripts import check_transcript
 from tests.cli.start.existing_sets import SETS, VMS, Shop, parsed

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.cli.terminal.columns import display_width, print_columns
+from controller.cli.output.columns import display_width, print_columns
 
 
 def test_columns_are_aligned() -> None:

@@ -6,7 +6,7 @@ import io
 
 import pytest
 
-from controller.cli.terminal.screen import Paint, Screen, legible, screen_of
+from controller.cli.output.screen import Paint, Screen, legible, screen_of
 
 
 class _Terminal(io.StringIO):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.capacity.domain_comparison import DomainComparison
-from controller.core.capacity.spread import Layout
 from controller.core.model.topology import FAULT_DOMAIN, ZONE, Topology
+from controller.core.placement.domain_comparison import DomainComparison
+from controller.core.placement.spread import Layout
 
 ZONES = ("1", "2", "3")
 

@@ -7,7 +7,7 @@ from itertools import pairwise, product
 
 import pytest
 
-from controller.core.capacity.min_cost_flow import Arc, FlowNetwork, pack
+from controller.core.placement.min_cost_flow import Arc, FlowNetwork, pack
 
 SOURCE, SINK = 0, 9
 

@@ -19,7 +19,7 @@ from controller.core.model.unavailable_offerings import (
     remember,
 )
 from controller.core.plan import plan
-from controller.core.report.status import ConditionStatus, compute_status
+from controller.core.status.status import ConditionStatus, compute_status
 from controller.spec.values import Fleet, Placement, SizeChoice, Spot, WhenUnsatisfiable
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import D2AS, D2S, NOW, a_fleet, a_member, a_pool, members_in, observed

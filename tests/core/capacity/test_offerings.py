@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from controller.core.capacity.offerings import PoolOfferings, QuotaBudget, half_open_block
 from controller.core.model.observed import Memory, UnavailableOffering
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
+from controller.core.placement.offerings import PoolOfferings, QuotaBudget, half_open_block
 from controller.spec.values import SizeChoice
 from providers.base import Catalog, Priority, SizeFacts
 from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_pool

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controller.core.capacity.offerings import PoolOfferings
-from controller.core.capacity.placement_reasons import Explainer
-from controller.core.capacity.spread import Cell, Layout
 from controller.core.model.observed import Memory, UnavailableOffering
 from controller.core.model.topology import EVERYWHERE, FAULT_DOMAIN, REGION, ZONE, Topology
+from controller.core.placement.offerings import PoolOfferings
+from controller.core.placement.placement_reasons import Explainer
+from controller.core.placement.spread import Cell, Layout
 from controller.spec.values import Pool, SizeChoice
 from providers.base import Catalog, Priority
 from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_pool

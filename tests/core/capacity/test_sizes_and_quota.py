@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from controller.core.capacity.offerings import QuotaBudget
 from controller.core.model.observed import Memory, UnavailableOffering
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
+from controller.core.placement.offerings import QuotaBudget
 from controller.core.plan import plan
 from controller.spec.values import Fleet, SizeAllocation, SizeChoice, Spot
 from providers.base import Catalog, Priority

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.capacity.spot_mix import split_by_priority, targets
+from controller.core.placement.spot_mix import split_by_priority, targets
 from controller.spec.values import Spot
 from providers.base import Priority
 from tests.harness.builders import a_pool

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.capacity.spread import (
+from controller.core.placement.spread import (
     Cell,
     CellLimits,
     DeletePreference,

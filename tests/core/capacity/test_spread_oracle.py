@@ -11,10 +11,17 @@ from itertools import product
 import pytest
 
 from controller.core import guard
-from controller.core.capacity import spot_mix
-from controller.core.capacity.spread import Cell, CellLimits, DeletePreference, Layout, grow, shrink
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
+from controller.core.placement import spot_mix
+from controller.core.placement.spread import (
+    Cell,
+    CellLimits,
+    DeletePreference,
+    Layout,
+    grow,
+    shrink,
+)
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Limits, Placement, Spot
 from providers.base import Priority

@@ -14,7 +14,7 @@ from controller.core.model.observed import Member, Memory, Observed, Serials
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Delete, DeleteSet, MarkSet, Victim
 from controller.core.plan import plan
-from controller.core.safety import limits
+from controller.core.protection import limits
 from controller.spec.values import Fleet, Hold, Process, Suspension
 from providers.base import Lock, LockLevel, ProvisioningState
 from tests.core.cleanup.ending_fleets import (

@@ -12,7 +12,7 @@ from controller.core.cleanup.fleet_deletion import MARK_VALIDITY
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.scale import deletion_check
+from controller.core.scaling import deletion_check
 from controller.spec.values import DeletionPolicy, Fleet
 from tests.core.cleanup.ending_fleets import (
     DELETED,

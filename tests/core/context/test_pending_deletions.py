@@ -20,7 +20,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.plan import plan
-from controller.core.scale import batches
+from controller.core.scaling import batches
 from controller.spec.values import Quorum
 from providers.base import ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_lock, a_member, members_in, observed

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.capacity.spread import Cell
 from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory
+from controller.core.placement.spread import Cell
 from controller.spec.values import Placement
 from providers.base import PowerState, Priority
 from tests.harness.builders import NOW, a_catalog, a_fleet, a_member, a_pool, members_in, observed

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
-from controller.core.desired.acceptance import (
+from controller.core.acceptance.acceptance import (
     AcceptedSpec,
     AcceptedSpecs,
     BrokenClaim,

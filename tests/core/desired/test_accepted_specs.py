@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.desired.acceptance import FreezeReason, key_of
+from controller.core.acceptance.acceptance import FreezeReason, key_of
 from providers.base import ScaleSetRef
 from tests.core.desired.source_readings import (
     OTHER,

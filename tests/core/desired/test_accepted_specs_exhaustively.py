@@ -7,7 +7,7 @@ from itertools import product
 
 import pytest
 
-from controller.core.desired.acceptance import (
+from controller.core.acceptance.acceptance import (
     AcceptedSpecs,
     SourceContent,
     SourceContents,

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.desired.acceptance import FreezeReason
-from controller.core.safety.approvals import deletion_token, second_fleet_token
-from controller.core.safety.limits import approval_token
+from controller.core.acceptance.acceptance import FreezeReason
+from controller.core.protection.approvals import deletion_token, second_fleet_token
+from controller.core.protection.limits import approval_token
 from controller.spec.values import Fleet
 from tests.core.desired.source_readings import (
     OTHER,

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.desired.large_removal import removal_of
 from controller.core.model.observed import Memory
 from controller.core.model.tags import LEAVING
 from controller.core.plan import plan
+from controller.core.protection.large_removal import removal_of
 from controller.spec.values import DeletionPolicy
 from tests.harness.builders import NOW, a_fleet, a_lock, a_member, a_pool, observed
 

@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason, superseded
+from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason, superseded
 from tests.harness.builders import NOW, a_fleet
 
 WEB = a_fleet(3)

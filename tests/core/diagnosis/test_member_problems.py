@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from controller.core.diagnosis.problems import with_problems
+from controller.core.disruption.pace import Pace
 from controller.core.model.observed import Memory
 from controller.core.model.tags import DISRUPTIONS
 from controller.core.plan import plan
-from controller.core.records.pace import Pace
-from controller.core.report.conditions import PassFacts, StopCause, conditions_after
-from controller.core.report.status import Status, compute_status
-from controller.formats.history.problem_facts import state_words
+from controller.core.status.conditions import PassFacts, StopCause, conditions_after
+from controller.core.status.problems import with_problems
+from controller.core.status.status import Status, compute_status
+from controller.formats.views.problem_facts import state_words
 from controller.spec.values import Action, Fleet, Repair, Spot
 from controller.web.pages import Pages
 from providers.base import Failure, Health, PowerOperation, PowerState, Priority, ProvisioningState

@@ -13,7 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.snapshots import read_member
 from controller.core.model.steps import Plan, Tag
 from controller.core.plan import plan
-from controller.core.scale import batches
+from controller.core.scaling import batches
 from controller.spec.values import SizeChoice
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import (

@@ -8,19 +8,19 @@ from typing import Any
 import pytest
 
 from controller.core import guard
-from controller.core.members.extensions import (
+from controller.core.lifecycle.extensions import (
     ExtensionProgress,
     ExtensionState,
     extension_progress,
     failure_of,
     template_extensions,
 )
+from controller.core.model.availability import Phase, classify
 from controller.core.model.observed import Member, Memory
-from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Delete, Install, Plan, Victim
 from controller.core.plan import plan
-from controller.core.report import status
+from controller.core.status import status
 from providers.base import (
     Extension,
     Failure,

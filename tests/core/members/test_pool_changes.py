@@ -14,7 +14,7 @@ from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
 from controller.core.plan import plan
-from controller.core.scale.batches import delete_batch
+from controller.core.scaling.batches import delete_batch
 from controller.spec.values import Fleet, Placement, Quorum, SizeChoice
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import (

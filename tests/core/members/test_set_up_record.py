@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from controller.core.members.extensions import ExtensionState, extension_progress
+from controller.core.context import scale_set_tags
+from controller.core.lifecycle.extensions import ExtensionState, extension_progress
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory
 from controller.core.model.set_up import SetUpSerials, format_set_up, is_set_up, parse_set_up
 from controller.core.plan import plan
-from controller.core.records import scale_set_tags
 from providers.base import Extension, ProvisioningState
 from tests.harness.builders import (
     NOW,

@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.members.unlisted import (
+from controller.core.lifecycle.unlisted import (
     MAX_NAMES,
     forget_if_outdated,
     names_to_read,

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from controller.core.model.phase import (
+from controller.core.model.availability import (
     CREATION_TIMEOUT,
     FAILED_OR_EVICTED,
     MAX_FAILED_CREATION_AGE,

@@ -7,17 +7,17 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.model import tags
-from controller.core.model.observed import Memory, Observed, Serials, UnavailableOffering
-from controller.core.model.reasons import Reason
-from controller.core.model.steps import MarkSet, Plan
-from controller.core.plan import plan
-from controller.core.records.scale_set_tags import (
+from controller.core.context.scale_set_tags import (
     after_pass,
     initial_tags,
     with_reservation,
     with_tombstone,
 )
+from controller.core.model import tags
+from controller.core.model.observed import Memory, Observed, Serials, UnavailableOffering
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import MarkSet, Plan
+from controller.core.plan import plan
 from controller.spec.values import Fleet
 from providers.base import Priority
 from tests.harness.builders import (

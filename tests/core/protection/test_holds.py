@@ -13,7 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.snapshots import read_member, read_snapshot
 from controller.core.model.tags import HOLD, OWNER, owner_mark, parse_hold
 from controller.core.plan import plan
-from controller.core.scale import deletion_check
+from controller.core.scaling import deletion_check
 from controller.spec.values import Hold, ScaleIn
 from providers.base import ScaleSetSnapshot
 from tests.harness.builders import (

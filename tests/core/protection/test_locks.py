@@ -11,7 +11,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.plan import plan
 from controller.core.protection.deletion_blockers import scale_set_blocker
 from controller.core.protection.locks import creation_lock, describe_scope
-from controller.core.scale import deletion_check
+from controller.core.scaling import deletion_check
 from providers.base import Lock, LockLevel
 from tests.harness.builders import NOW, REF, a_fleet, a_lock, a_member, members_in, observed
 

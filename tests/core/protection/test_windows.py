@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from controller.core.calendar.windows import next_slot
+from controller.core.disruption.windows import next_slot
 from controller.spec.values import Period, WeeklyWindow, Windows
 from tests.harness.thorough import one_in
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.model import tags
-from controller.core.model.reasons import Reason
-from controller.core.records.marks import (
+from controller.core.disruption.marks import (
     Mark,
     format_marks,
     key_of,
@@ -14,6 +12,8 @@ from controller.core.records.marks import (
     request,
     withdraw,
 )
+from controller.core.model import tags
+from controller.core.model.reasons import Reason
 from controller.spec.values import Action
 from tests.harness.builders import NOW, a_member
 

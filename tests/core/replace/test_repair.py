@@ -9,11 +9,11 @@ from datetime import timedelta
 import pytest
 
 from controller.core import guard
+from controller.core.context.memory_updates import after_observation
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.records.memory_updates import after_observation
 from controller.spec.values import Fleet, Limits, Process, Repair, Suspension
 from providers.base import Health
 from tests.harness.builders import NOW, a_fleet, a_member, a_pool, members_in, observed

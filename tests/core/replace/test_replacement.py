@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.context.memory_updates import after_observation
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Delete, Plan, Victim
 from controller.core.plan import plan
-from controller.core.records.memory_updates import after_observation
 from controller.spec.values import (
     Fleet,
     Placement,

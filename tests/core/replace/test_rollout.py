@@ -10,14 +10,16 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.context import scale_set_tags
 from controller.core.context.planning_context import build_context
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import Member, Memory, Observed
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.records import scale_set_tags, values
-from controller.core.records.progress import (
+from controller.core.rollout.control import Command, after_command
+from controller.core.rollout.members import is_outdated
+from controller.core.rollout.progress import (
     Pause,
     Progress,
     State,
@@ -25,10 +27,8 @@ from controller.core.records.progress import (
     key_of_pool,
     parse_progress,
 )
-from controller.core.records.versions import digest_of, version_of
-from controller.core.rollout.control import Command, after_command
-from controller.core.rollout.members import is_outdated
-from controller.core.scale import batches
+from controller.core.rollout.versions import digest_of, version_of
+from controller.core.scaling import batches
 from controller.spec.values import (
     Fleet,
     Pool,
@@ -361,9 +361,9 @@ def test_tag_can_be_read_again() -> None:
         for index in range(10)
     ]
     text = format_progress(entries)
-    stored = values.with_value({}, tags.ROLLOUT, text)
+    stored = tag_values.with_value({}, tags.ROLLOUT, text)
     assert max(map(len, stored.values())) <= tags.VALUE_LIMIT
-    assert values.joined(stored, tags.ROLLOUT) == text
+    assert tag_values.joined(stored, tags.ROLLOUT) == text
     assert list(parse_progress(text).values()) == entries
     assert parse_progress("x 3f2a:9fa0c1Z0") == {}
 

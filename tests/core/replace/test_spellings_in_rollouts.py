@@ -7,10 +7,10 @@ from dataclasses import replace
 from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
-from controller.core.records.progress import Progress, State
-from controller.core.records.versions import version_of, with_versions
 from controller.core.rollout import in_place
 from controller.core.rollout.members import is_outdated
+from controller.core.rollout.progress import Progress, State
+from controller.core.rollout.versions import version_of, with_versions
 from controller.spec.values import Action, Fleet
 from tests.harness.builders import NOW, a_member, observed
 from tests.spec.spec_texts import WEB, compiled

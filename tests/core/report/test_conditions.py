@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason
 from controller.core.model.observed import Member, Memory
 from controller.core.plan import plan
-from controller.core.report.conditions import (
+from controller.core.status.conditions import (
     TYPES,
     ConditionHistory,
     PassFacts,
@@ -21,7 +21,7 @@ from controller.core.report.conditions import (
     spec_version,
     stop_cause,
 )
-from controller.core.report.status import ConditionStatus, Status, compute_status
+from controller.core.status.status import ConditionStatus, Status, compute_status
 from tests.harness.builders import NOW, a_fleet, a_lock, members_in, observed
 
 EVEN = {"1": 2, "2": 2, "3": 2}

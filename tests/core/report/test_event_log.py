@@ -7,11 +7,11 @@ from datetime import timedelta
 
 import pytest
 
-from controller.core.model.phase import Phase
+from controller.core.model.availability import Phase
+from controller.core.model.events import Event, EventReason
 from controller.core.model.reasons import Prevented
-from controller.core.report import event_log
-from controller.core.report.event_log import BURST, CAPACITY, EventLog, record
-from controller.core.report.events import Event, EventReason
+from controller.core.status import event_log
+from controller.core.status.event_log import BURST, CAPACITY, EventLog, record
 from tests.harness.builders import NOW
 
 

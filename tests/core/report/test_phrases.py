@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from controller.core.report.phrases import until_approved
+from controller.core.model.phrases import until_approved
 from tests.harness.recount.raw_states import RawPool, RawState, RawVm
 from tests.harness.recount.surfaces import one_pass
 

@@ -12,7 +12,7 @@ from controller.core.context.pending_deletions import STUCK_AFTER
 from controller.core.model.observed import Memory, Serials, UnavailableOffering
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.report.next_observation import (
+from controller.core.requeue.next_observation import (
     ACTING_SECONDS,
     LONGEST_WAIT_SECONDS,
     SETTLING_SECONDS,

@@ -12,7 +12,7 @@ import pytest
 from controller.core.context.planning_context import build_context
 from controller.core.model.observed import Memory, Observed, Serials, UnavailableOffering
 from controller.core.plan import plan
-from controller.core.report.plan_hash import plan_hash
+from controller.core.plan_hash import plan_hash
 from controller.spec.values import Fleet, Hold
 from providers.base import (
     Extension,

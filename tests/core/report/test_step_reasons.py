@@ -21,7 +21,7 @@ from controller.core.model.steps import (
     Victim,
 )
 from controller.core.plan import plan
-from controller.core.report.step_reasons import SET, StepReason, reasons_of
+from controller.core.status.step_reasons import SET, StepReason, reasons_of
 from providers.base import Priority
 from tests.harness.builders import D2S, NOW, a_fleet, observed
 

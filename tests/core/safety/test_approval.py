@@ -15,9 +15,9 @@ from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.safety import approvals, limits
-from controller.core.safety.approvals import UsedApprovals
-from controller.core.scale import batches
+from controller.core.protection import approvals, limits
+from controller.core.protection.approvals import UsedApprovals
+from controller.core.scaling import batches
 from controller.spec.values import Fleet, Limits
 from providers.base import PowerState, Priority
 from tests.harness.builders import NOW, REF, a_fleet, a_member, a_pool, members_in, observed

@@ -10,8 +10,8 @@ import pytest
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import EnsureSet, Plan
+from controller.core.placement import network_preflight
 from controller.core.plan import plan
-from controller.core.safety import network_preflight
 from controller.spec.values import Fleet, Pool
 from providers.base import (
     BalancerFacts,

@@ -11,8 +11,8 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.safety.quorum import majority
-from controller.core.scale import batches
+from controller.core.protection.quorum import majority
+from controller.core.scaling import batches
 from controller.spec.values import Quorum, ScaleIn, VictimOrder
 from providers.base import Health, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_lock, a_member, a_pool, members_in, observed

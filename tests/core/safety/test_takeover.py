@@ -13,7 +13,7 @@ from controller.core.model.manager import VALID_FOR, ManagerRecord
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
-from controller.core.safety import approvals, takeover
+from controller.core.protection import approvals, takeover
 from controller.spec.values import Controller, Fleet
 from tests.harness.builders import NOW, a_fleet, members_in, observed
 

@@ -8,7 +8,7 @@ import pytest
 
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
-from controller.core.scale.batches import create_waves, delete_batch
+from controller.core.scaling.batches import create_waves, delete_batch
 from providers.base import ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_member, members_in, observed
 

@@ -10,7 +10,7 @@ from typing import Any
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.scale.creation_room import CreationBatch, missing_by_pool, split_creations
+from controller.core.scaling.creation_room import CreationBatch, missing_by_pool, split_creations
 from controller.spec.values import Fleet
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_lock, a_member, a_pool, observed

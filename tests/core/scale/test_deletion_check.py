@@ -10,7 +10,7 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory
 from controller.core.plan import plan
-from controller.core.scale.deletion_check import (
+from controller.core.scaling.deletion_check import (
     confirm_victims,
     members_to_count,
     needs_fresh_observation,

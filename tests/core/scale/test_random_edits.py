@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.model.availability import Answer, serves
 from controller.core.model.observed import Member, Memory, Observed
-from controller.core.model.phase import Answer, serves
 from controller.core.plan import plan
-from controller.core.scale.batches import delete_batch
+from controller.core.scaling.batches import delete_batch
 from controller.spec.values import Fleet, Pool, Quorum, SizeChoice, Spot
 from providers.base import Health, PowerState, Priority, ProvisioningState
 from tests.harness.builders import (

@@ -11,16 +11,16 @@ from typing import Any, TypeVar
 
 import pytest
 
-from controller.core.report.conditions import conditions_after
-from controller.core.report.status import ConditionStatus
-from controller.core.report.step_reasons import StepReason
+from controller.core.status.conditions import conditions_after
+from controller.core.status.status import ConditionStatus
+from controller.core.status.step_reasons import StepReason
 from controller.engine.audit.hash_chain import check_chain
 from controller.engine.audit.recorded_provider import AuditContext, context_of, with_audit
 from controller.engine.audit.trail import Trail
 from controller.engine.audit.trail_files import read_lines
 from controller.engine.daemon.pass_facts import facts_of
-from controller.engine.reconcile.pass_report import PassReport, Verdict
-from controller.engine.reconcile.reconciler import ProviderWrapper, run_pass
+from controller.engine.pass_report import PassReport, Verdict
+from controller.engine.reconciler import ProviderWrapper, run_pass
 from providers.base import (
     InstallExtension,
     InstallPatches,
@@ -35,7 +35,7 @@ from providers.base import (
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError, Rejected
 from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
-from providers.slots.resources import DiskGrowth, ResourceRequest, ResourceType, slot_control
+from providers.slots import DiskGrowth, ResourceRequest, ResourceType, slot_control
 from tests.engine.audit.trails import a_trail, bodies
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,

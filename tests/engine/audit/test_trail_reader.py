@@ -11,7 +11,7 @@ from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import Trail
 from controller.engine.audit.trail_files import closed_files, companion_file, read_head
 from controller.engine.audit.trail_reader import TrailVerification, verify_trail
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.reconciler import run_pass
 from tests.engine.audit.trails import a_trail, an_intent
 from tests.engine.reconcile.reconcile_setup import a_provider, run, web
 

@@ -9,15 +9,20 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeVar
 
-from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, Freeze, SourceStatus
+from controller.core.acceptance.accepted_specs import (
+    AcceptedSpec,
+    AcceptedSpecs,
+    Freeze,
+    SourceStatus,
+)
 from controller.engine.daemon.daemon import ChangeGate, Daemon
 from controller.engine.daemon.recorder import EventRecorder
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.daemon.worker import Dependencies
-from controller.engine.gate.read_budget import ReadBudgets
-from controller.engine.gate.retry_after import RetryAfterTimes
-from controller.engine.gate.slow_start import SlowStarts
 from controller.engine.lease.fleet_lease import NoLease
+from controller.engine.middleware.read_budget import ReadBudgets
+from controller.engine.middleware.retry_after import RetryAfterTimes
+from controller.engine.middleware.slow_start import SlowStarts
 from controller.engine.system.clock import LoopClock
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider

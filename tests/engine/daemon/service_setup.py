@@ -25,8 +25,8 @@ from controller.engine.system.systemd import Notifier
 from controller.engine.system.trusted_clock import TrustedClock
 from providers.base import ScaleSetSnapshot
 from providers.middleware import Call, Middleware
-from providers.simulated.model.clock import VirtualClock
 from providers.simulated.real_time_provider import RealTimeProvider, ScaledClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.daemon_setup import RecordingProvider
 from tests.engine.reconcile.reconcile_setup import a_provider
 from tests.harness.builders import NOW
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from controller.core.report.event_log import LoggedEvent
+    from controller.core.status.event_log import LoggedEvent
     from controller.engine.daemon.recorder import PassObserver
     from controller.engine.daemon.state_store import FleetState
     from controller.engine.setup.sources import SourceKind

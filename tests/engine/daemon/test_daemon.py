@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.core.model.tags import FLEET, OWNER, owner_mark
 from controller.spec.values import DeletionPolicy
 from providers.errors import Throttled
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     RecordingProvider,

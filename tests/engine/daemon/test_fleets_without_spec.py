@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from controller.cli.inspect.load_specs import read_specs
+from controller.cli.handlers.load_specs import read_specs
 from controller.core.model import manager, tags
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.reconciler import run_pass
 from providers.base import ScaleSetRef
 from tests.deploy.yaml_files import documents
 from tests.engine.daemon.service_setup import ServiceSetup, run_service

@@ -11,11 +11,11 @@ import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.daemon.daemon import WORKERS
+from controller.engine.hooks.waiting import releasing
 from controller.engine.lease.fleet_lease import NoLease
-from controller.engine.reconcile.reconciler import MAX_PARALLEL, apply_plan
-from controller.engine.services.interfaces import Services
-from controller.engine.services.waiting import releasing
-from providers.simulated.model.clock import VirtualClock
+from controller.engine.reconciler import MAX_PARALLEL, apply_plan
+from controller.engine.services import Services
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.daemon_setup import DaemonSetup, accepted_specs, fleet_named, run_daemon
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
 from tests.harness.builders import NOW
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from controller.engine.daemon.worker import Dependencies
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 CALLS = [HookCall("h", HookPhase.DRAIN, "d-1", member="web-000001")]

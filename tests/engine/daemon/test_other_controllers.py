@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason
 from controller.core.model.tags import MANAGER
 from controller.spec.values import Controller, DeletionMode, Fleet
-from providers.simulated.model.scenario import Call, CallFailure
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import Call, CallFailure
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     RecordingProvider,

@@ -10,18 +10,18 @@ from typing import Any
 
 import pytest
 
-from controller.core.report.conditions import ConditionHistory, StopCause, conditions_after
-from controller.core.report.events import Event
-from controller.core.report.status import ConditionStatus
+from controller.core.model.events import Event
+from controller.core.status.conditions import ConditionHistory, StopCause, conditions_after
+from controller.core.status.status import ConditionStatus
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of, reason_of
-from controller.engine.reconcile.observe import ATTEMPTS
-from controller.engine.reconcile.pass_report import Incident, PassReport
+from controller.engine.observe.fleet import ATTEMPTS
+from controller.engine.pass_report import Incident, PassReport
 from controller.spec.values import Fleet
 from providers import errors
 from providers.base import LockLevel, PowerState, ProvisioningState
-from providers.simulated.model.scenario import Call, CallFailure
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import Call, CallFailure
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
     a_provider,

@@ -8,9 +8,9 @@ import json
 import pytest
 
 from controller.engine.daemon.pass_log import LogFormat, PassLog
-from controller.engine.reconcile.pass_report import Incident, PassReport
+from controller.engine.pass_report import Incident, PassReport
 from providers.errors import Rejected, Transient
-from providers.simulated.model.scenario import Call, CallFailure
+from providers.simulated.world.scenario import Call, CallFailure
 from tests.engine.reconcile.reconcile_setup import (
     a_provider,
     converged_provider,

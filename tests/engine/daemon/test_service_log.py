@@ -8,10 +8,10 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpecs
+from controller.core.acceptance.accepted_specs import AcceptedSpecs
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.daemon.service_log import ServiceLog
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.daemon_setup import accepted_spec, fleet_named
 from tests.harness.builders import NOW
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.engine.daemon.simulation import FleetHistory, simulate_passes
-from controller.engine.reconcile.outcome import Verb
-from providers.simulated.model.scenario import ForeignEdit, Scenario
+from controller.engine.execute.outcome import Verb
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import ForeignEdit, Scenario
 from tests.harness.builders import NOW, a_fleet
 
 if TYPE_CHECKING:

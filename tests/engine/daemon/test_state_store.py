@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from controller.core.desired.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
-from controller.core.read_budget import compute_resync
-from controller.core.report.events import Event, EventReason
+from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
+from controller.core.model.events import Event, EventReason
+from controller.core.requeue.read_budget import compute_resync
 from controller.engine.daemon.state_store import StateStore
 from tests.harness.builders import NOW, a_fleet
 

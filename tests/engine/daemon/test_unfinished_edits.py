@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.engine.daemon.worker import MAX_SETTLE_SECONDS, SETTLE_SECONDS
-from controller.engine.services.hook_runners import DoneHooks
-from controller.sources.files.plain_source import STEP_SECONDS
+from controller.engine.hooks.hook_runners import DoneHooks
+from controller.sources.plain_source import STEP_SECONDS
 from tests.engine.daemon.service_setup import ReadingClock, ServiceSetup, run_service
 from tests.harness.fakes.daemon_process import write_spec
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from controller.core.schedule import Urgency
+from controller.core.requeue.schedule import Urgency
 from controller.engine.daemon.work_queue import QueueEntry, WorkQueue
 from controller.engine.system.clock import LoopClock
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.harness.builders import NOW
 from tests.harness.thorough import one_in
 from tests.harness.virtual_time import run_in_time_of

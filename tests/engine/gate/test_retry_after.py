@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from providers import middleware
 from providers.errors import Forbidden, Throttled, Transient
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     RecordingProvider,

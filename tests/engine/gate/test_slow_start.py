@@ -6,12 +6,12 @@ import asyncio
 
 import pytest
 
-from controller.core.slow_start import FORGOTTEN_SECONDS, MOST_CREATIONS, SlowStartWindow
-from controller.engine.gate.retry_after import RetryLater
-from controller.engine.gate.slow_start import SlowStart
+from controller.core.requeue.slow_start import FORGOTTEN_SECONDS, MOST_CREATIONS, SlowStartWindow
+from controller.engine.middleware.retry_after import RetryLater
+from controller.engine.middleware.slow_start import SlowStart
 from controller.engine.system.clock import LoopClock
 from providers.errors import LeaseLost, ProviderError, Rejected, Transient
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.harness.builders import NOW
 from tests.harness.virtual_time import run_in_time_of
 

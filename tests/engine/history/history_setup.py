@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.history.deletions import NO_SIGHTING
-from controller.engine.history.auditor import Auditor
-from controller.engine.history.lookup import look_up
-from controller.engine.reconcile.reconciler import run_pass
+from controller.core.audit.deletions import NO_SIGHTING
+from controller.engine.audit.auditor import Auditor
+from controller.engine.audit.deletion_lookup import look_up
+from controller.engine.reconciler import run_pass
 from controller.engine.system.host import Host
-from controller.formats.history.deletion_facts import facts
+from controller.formats.views.deletion_facts import facts
 from providers.base import ScaleSetSnapshot
 from providers.middleware import Call, Middleware
 from tests.engine.audit.trails import a_trail, bodies
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from pathlib import Path
 
-    from controller.core.history.deletions import Deletion, Sighting
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.audit.deletions import Deletion, Sighting
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Provider
 

@@ -12,10 +12,10 @@ import pytest
 
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
-from controller.engine.history.evidence_store import EvidenceStore
-from controller.engine.history.spec_edits import last_edit
+from controller.engine.audit.evidence_store import EvidenceStore
+from controller.engine.audit.spec_edits import last_edit
 from controller.formats.documents.observation import read_observation
-from providers.simulated.model.scenario import CreationFault, CreationOutcome, ExtensionFault
+from providers.simulated.world.scenario import CreationFault, CreationOutcome, ExtensionFault
 from tests.cli.command_line import Shell
 from tests.engine.history.history_setup import Audited
 from tests.engine.reconcile.reconcile_setup import DOCUMENT, web

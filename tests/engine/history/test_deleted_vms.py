@@ -9,17 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from controller.core.history.deletions import Cause, DeletionState, Presence, Sighting
-from controller.core.report.events import EventReason
+from controller.core.audit.deletions import Cause, DeletionState, Presence, Sighting
+from controller.core.model.events import EventReason
+from controller.engine.audit.deletion_lookup import look_up
 from controller.engine.audit.trail_files import closed_files
 from controller.engine.audit.trail_reader import verify_trail
-from controller.engine.history.lookup import look_up
-from controller.engine.history.trail_search import search_trail
-from controller.formats.history.deletion_facts import facts, summary
+from controller.engine.audit.trail_search import search_trail
+from controller.formats.views.deletion_facts import facts, summary
 from controller.spec.values import DeletionPolicy, Spot
 from providers.base import Priority
-from providers.simulated.model.scenario import Call, CallFailure, Eviction
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import Call, CallFailure, Eviction
 from tests.engine.history.history_setup import Audited, ShortLists
 from tests.engine.reconcile.reconcile_setup import a_provider, all_passes, fail, run, web
 from tests.harness.builders import NOW, REF

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from controller.core.history.counts import count_reasons
-from controller.core.history.deletions import Cause
-from controller.core.history.mentions import by_vm
-from controller.engine.history.lookup import sighting_in
-from controller.engine.history.trail_search import search_trail
+from controller.core.audit.deletions import Cause
+from controller.core.audit.mentions import by_vm
+from controller.core.audit.pool_counts import count_reasons
+from controller.engine.audit.deletion_lookup import sighting_in
+from controller.engine.audit.trail_search import search_trail
 from controller.formats.text import time_text
-from providers.simulated.model.scenario import Call, CallFailure
+from providers.simulated.world.scenario import Call, CallFailure
 from tests.cli.command_line import Shell
 from tests.engine.history.history_setup import Audited
 from tests.engine.reconcile.reconcile_setup import a_provider, all_passes, fail, run, web

@@ -12,8 +12,8 @@ from aiohttp import ClientSession
 from aiohttp.test_utils import TestServer
 
 from controller.cli.output.daemon_text import DaemonDescriptions
+from controller.engine.audit.deletion_lookup import DeletionLookup
 from controller.engine.daemon.state_store import StateStore
-from controller.engine.history.lookup import DeletionLookup
 from controller.web.descriptions import description_routes
 from controller.web.server import application
 from controller.web.status_pages import StatusPages

@@ -11,7 +11,7 @@ from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.lease.shards import SHARDS, shard_name, shard_of
 from providers.leases import Holder
 from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.harness.builders import NOW
 
 TIMES = LeaseTimes()

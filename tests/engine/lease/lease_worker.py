@@ -15,12 +15,12 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from controller.cli.inspect.load_specs import read_specs
+from controller.cli.handlers.load_specs import read_specs
 from controller.core.model.observed import Memory
-from controller.engine.gate.lease_fence import LeaseMiddleware
 from controller.engine.lease.fleet_lease import key_of
 from controller.engine.lease.sharded_lease import DaemonShardLease
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.middleware.lease_fence import LeaseMiddleware
+from controller.engine.reconciler import run_pass
 from controller.engine.setup.compose import Settings, compose
 from controller.engine.setup.leases import LeaseSettings, daemon_lease, mutation_seconds
 from controller.engine.system.clock import WallClock, sleep_unless

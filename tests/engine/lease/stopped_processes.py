@@ -40,9 +40,7 @@ CLOCK = WallClock()
 
 
 _FORKS = multiprocessing.get_context("forkserver")
-_FORKS.set_forkserver_preload(
-    [__name__, "controller.cli.change.run_daemon", "providers.azure.provider"]
-)
+_FORKS.set_forkserver_preload([__name__, "controller.cli.handlers.run", "providers.azure.provider"])
 """Processes are forks of one that has imported the program, which takes a second and a half."""
 
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER, SERIALS
-from controller.engine.reconcile.converge import Convergence, EndReason, converge
-from controller.engine.reconcile.manager_record import end_command
+from controller.engine.converge import Convergence, EndReason, converge
+from controller.engine.execute.manager_record import end_command
 from controller.engine.system.clock import LoopClock
 from controller.spec.values import Controller, Fleet
 from tests.engine.reconcile.reconcile_setup import a_provider, web

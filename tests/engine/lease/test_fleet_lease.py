@@ -13,11 +13,11 @@ from typing import TypeVar
 
 import pytest
 
-from controller.engine.gate import lease_fence
-from controller.engine.gate.lease_fence import LeaseMiddleware
 from controller.engine.lease.fleet_lease import NoLease, key_of
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.middleware import lease_fence
+from controller.engine.middleware.lease_fence import LeaseMiddleware
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.engine.system.file_locks import HostLocks
 from controller.spec.values import DeletionMode
 from providers.errors import LeaseLost, OutcomeUnknown

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.gate.lease_fence import LeaseMiddleware
 from controller.engine.lease.fleet_lease import NoLease
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.middleware.lease_fence import LeaseMiddleware
+from controller.engine.reconciler import run_pass
 from controller.engine.setup.compose import Settings, compose
 from controller.spec.values import DeletionMode
 from tests.engine.reconcile.reconcile_setup import web

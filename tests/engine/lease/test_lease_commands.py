@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.change.leases import LeaseOptions
+from controller.cli.handlers.leases import LeaseOptions
 from controller.cli.options.definitions import ProviderOptions
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import key_of

@@ -12,7 +12,7 @@ from providers.azure.leases import AzureLeases, LeaseAccess
 from providers.errors import Forbidden, LeaseHeld, NotFound, OutcomeUnknown, Transient
 from providers.leases import LeaseAddress, LeaseAddressError, LeaseStore
 from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_contract import ANN, BEN, NAME, SECONDS, A, B, LeaseContract
 from tests.harness.builders import NOW
 from tests.harness.fakes.azurite import KEY, Azurite

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.held_leases import HeldLeases
 from controller.engine.lease.sharded_lease import DaemonShardLease

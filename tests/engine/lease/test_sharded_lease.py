@@ -13,7 +13,7 @@ from controller.engine.lease.sharded_lease import REMOVE_AFTER_LEASES
 from controller.engine.lease.shards import SHARDS, priority, shard_of
 from providers.errors import OutcomeUnknown, ProviderError
 from providers.simulated.leases import LeaseTable
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_processes import KEYS, TIMES, World, a_holder
 from tests.harness.thorough import one_in
 

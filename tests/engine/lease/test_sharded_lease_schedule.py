@@ -10,7 +10,7 @@ import pytest
 from controller.engine.lease.sharded_lease import PROCESSES, REMOVE_AFTER_LEASES
 from controller.engine.lease.shards import SHARDS
 from providers.simulated.leases import LeaseTable
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_processes import TIMES, World
 from tests.harness.builders import NOW
 

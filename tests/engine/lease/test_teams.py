@@ -16,7 +16,7 @@ from controller.engine.lease.sharded_lease import DaemonShardLease, ShardLease
 from controller.engine.lease.shards import SHARDS, shard_name, shard_of
 from providers.errors import OutcomeUnknown, ProviderError, Transient
 from providers.simulated.leases import LeaseTable
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_processes import TIMES, a_holder
 from tests.harness.builders import NOW
 from tests.harness.thorough import one_in

@@ -7,11 +7,15 @@ from typing import Any
 
 import pytest
 
-from controller.engine.metrics.azure_source import CALLS_PER_HOUR, AzureMonitorSource, intervals
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.reading import MetricError, Reading
+from controller.engine.metric_sources.azure_source import (
+    CALLS_PER_HOUR,
+    AzureMonitorSource,
+    intervals,
+)
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.reading import MetricError, Reading
 from providers.errors import Throttled
-from providers.simulated.model.scenario import MetricValue, Scenario, Window
+from providers.simulated.world.scenario import MetricValue, Scenario, Window
 from tests.harness.builders import NOW
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, azure_setup

@@ -8,10 +8,10 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.feed import Feed, Serving
-from controller.engine.metrics.member_names import by_member
-from controller.engine.metrics.reading import Reading
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.feed import Feed, Serving
+from controller.engine.metric_sources.member_names import by_member
+from controller.engine.metric_sources.reading import Reading
 from providers.base import Instance, PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, REF
 

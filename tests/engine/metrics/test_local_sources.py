@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.local_sources import ExecSource, FileSource
-from controller.engine.metrics.reading import MAX_BYTES, MetricError, Reading, parse_document
-from controller.engine.services.hook_definition import HookDefinition
+from controller.engine.hooks.hook_definition import HookDefinition
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.local_sources import ExecSource, FileSource
+from controller.engine.metric_sources.reading import MAX_BYTES, MetricError, Reading, parse_document
 from controller.sources.threads import run_in_thread
 from tests.harness.builders import NOW
 

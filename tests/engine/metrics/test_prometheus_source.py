@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.engine.metrics import promql
-from controller.engine.metrics.definition import MetricDefinition, SourceKind
-from controller.engine.metrics.prometheus_source import PrometheusSource
-from controller.engine.metrics.reading import MAX_BYTES, MetricError, Reading
-from controller.engine.services.hook_definition import HookDefinition
+from controller.engine.hooks.hook_definition import HookDefinition
+from controller.engine.metric_sources import promql
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
+from controller.engine.metric_sources.prometheus_source import PrometheusSource
+from controller.engine.metric_sources.reading import MAX_BYTES, MetricError, Reading
 from controller.engine.system.clock import WallClock
 from providers.emulator.certificate import make_certificates
 from tests.deploy.prometheus import promtool, running

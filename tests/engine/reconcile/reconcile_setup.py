@@ -10,22 +10,22 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
-from controller.engine.reconcile.converge import Convergence, converge
-from controller.engine.reconcile.execute import Execution, execute
-from controller.engine.reconcile.observe import observe_fleet
-from controller.engine.reconcile.outcome import ExecutionContext, Verb
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import Convergence, converge
+from controller.engine.execute.outcome import ExecutionContext, Verb
+from controller.engine.execute.steps import Execution, execute
+from controller.engine.observe.fleet import observe_fleet
+from controller.engine.reconciler import run_pass
 from controller.spec.values import SizeChoice, Spot
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, Scenario
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, Scenario
 from tests.harness.builders import D2S, NOW, REF, TEMPLATE, a_fleet, a_pool, with_extensions
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-    from controller.engine.reconcile.outcome import Outcome
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.execute.outcome import Outcome
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Document, Provider
 

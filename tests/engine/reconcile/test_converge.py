@@ -8,16 +8,17 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from controller.core.polling import SETTLED_SECONDS
-from controller.engine.reconcile.converge import Convergence, EndReason, converge
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.core.requeue.polling import SETTLED_SECONDS
+from controller.engine.converge import Convergence, EndReason, converge
+from controller.engine.execute.outcome import Verb
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import reconcile_once
 from controller.spec.values import SizeChoice
 from providers.base import LockLevel, ScaleSetRef
 from providers.middleware import Call as ProviderCall
 from providers.middleware import Change, Middleware
-from providers.simulated.model.scenario import (
+from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
@@ -27,7 +28,6 @@ from providers.simulated.model.scenario import (
     LockFault,
     Window,
 )
-from providers.simulated.provider import SimulatedProvider
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
     a_provider,
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
     from datetime import datetime
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import OrphanQuery, Provider, ScaleSetSnapshot
 

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason
+from controller.engine.execute.outcome import Verb
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionMode, Spot
-from providers.simulated.model.scenario import CreationFault, CreationOutcome
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.engine.reconcile.altered_provider import TurnTakingProvider
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,

@@ -11,18 +11,18 @@ from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.plan import plan
-from controller.engine.reconcile.execute import execute
-from controller.engine.reconcile.instance_requests import instance_request
-from controller.engine.reconcile.observe import observe_fleet
-from controller.engine.reconcile.outcome import ExecutionContext, Verb
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.execute.instance_requests import instance_request
+from controller.engine.execute.outcome import ExecutionContext, Verb
+from controller.engine.execute.steps import execute
+from controller.engine.observe.fleet import observe_fleet
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.spec.values import ScaleIn, SizeChoice
 from providers.base import LockLevel
 from providers.errors import Conflict
 from providers.middleware import Call as MiddlewareCall
 from providers.middleware import Change, Middleware
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
@@ -50,7 +50,7 @@ from tests.harness.crash import live_members
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from controller.engine.reconcile.execute import Execution
+    from controller.engine.execute.steps import Execution
 
 pytestmark = pytest.mark.slow(seconds=0.1)
 

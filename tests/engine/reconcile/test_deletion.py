@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model import tags
-from controller.core.safety.approvals import deletion_token
-from controller.engine.reconcile.instance_requests import instance_request
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.core.protection.approvals import deletion_token
+from controller.engine.execute.instance_requests import instance_request
+from controller.engine.execute.outcome import Verb
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller, DeletionMode, SizeChoice
 from providers.base import LockLevel, ScaleSetRequest
-from providers.simulated.model.scenario import (
+from providers.simulated.world import events
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
     DeleteUnderLock,
     ForeignEdit,
 )
-from providers.simulated.world import events
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,

@@ -11,12 +11,12 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create
 from controller.core.plan import plan
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.execute import execute
-from controller.engine.reconcile.instance_requests import instance_request
-from controller.engine.reconcile.observe import observe_fleet
-from controller.engine.reconcile.outcome import ExecutionContext
-from controller.engine.reconcile.pass_report import Verdict
+from controller.engine.converge import EndReason
+from controller.engine.execute.instance_requests import instance_request
+from controller.engine.execute.outcome import ExecutionContext
+from controller.engine.execute.steps import execute
+from controller.engine.observe.fleet import observe_fleet
+from controller.engine.pass_report import Verdict
 from providers.base import Priority
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
@@ -32,7 +32,7 @@ from tests.harness.builders import D2S, REF
 from tests.harness.crash import live_members
 
 if TYPE_CHECKING:
-    from controller.engine.reconcile.execute import Execution
+    from controller.engine.execute.steps import Execution
     from providers.base import InstanceRequest
 
 

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason
+from controller.engine.execute.outcome import Verb
+from controller.engine.reconciler import run_pass
 from providers.base import InstallExtension, ScaleSetSnapshot
 from providers.errors import Conflict, Forbidden, Locked, ProviderError, Rejected, Throttled
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, ExtensionFault
 from providers.simulated.world import extensions
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, ExtensionFault
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     a_provider,
@@ -28,7 +28,7 @@ from tests.engine.reconcile.reconcile_setup import (
 from tests.harness.builders import NOW, REF
 
 if TYPE_CHECKING:
-    from controller.engine.reconcile.outcome import Outcome
+    from controller.engine.execute.outcome import Outcome
     from providers.base import Operation, ScaleSetRef
     from providers.simulated.provider import SimulatedProvider
     from providers.simulated.region import SimulatedRegion

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.model import tags
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionPolicy
 from providers.base import Lock, LockLevel
-from providers.simulated.model.scenario import Call, CallFailure
+from providers.simulated.world.scenario import Call, CallFailure
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     all_passes,
@@ -32,7 +32,7 @@ from tests.harness.simulation.approval_tokens import tokens_for
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Provider, ScaleSetSnapshot
     from providers.simulated.provider import SimulatedProvider

@@ -8,14 +8,11 @@ from typing import Any
 
 import pytest
 
+from controller.core.lifecycle.windows_host_names import windows_computer_name
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create
-from controller.core.name_rules.windows import windows_computer_name
-from controller.engine.reconcile.instance_requests import (
-    fill_in,
-    instance_request,
-)
+from controller.engine.execute.instance_requests import fill_in, instance_request
 from controller.engine.system.passwords import LENGTH, new_password
 from controller.spec.values import EvictionPolicy, Spot, Template
 from providers.base import Document, Priority

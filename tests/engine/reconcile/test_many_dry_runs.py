@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from benchmarks.large_region import compiled, filled_emulator, filled_region, write_specs
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.reconciler import reconcile_once
 from tests.cli.command_line import Shell
 from tests.harness.call_counts import counting_calls
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -18,7 +18,7 @@ from tests.providers.region_setup import run
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
 
 pytestmark = pytest.mark.slow(seconds=1)
 

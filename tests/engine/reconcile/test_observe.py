@@ -10,15 +10,10 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.engine.reconcile.observe import (
-    ATTEMPTS,
-    FleetObservation,
-    observe_fleet,
-    update_memory,
-)
+from controller.engine.observe.fleet import ATTEMPTS, FleetObservation, observe_fleet, update_memory
 from providers.base import Priority, ScaleSet
 from providers.errors import CallError, Forbidden, Throttled, Transient
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     converged_provider,

@@ -9,12 +9,12 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.execute.outcome import Verb
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionMode
 from providers.base import LockLevel, TagChange
 from providers.errors import Transient
-from providers.simulated.model.scenario import Call, CallFailure, DeletionFault
+from providers.simulated.world.scenario import Call, CallFailure, DeletionFault
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,
@@ -33,7 +33,7 @@ from tests.providers.region_setup import a_request
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from providers.base import OrphanedResource, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
     from providers.simulated.provider import SimulatedProvider
 

@@ -8,9 +8,9 @@ from datetime import timedelta
 
 import pytest
 
-from controller.engine.reconcile.converge import converge
-from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.converge import converge
+from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
+from controller.engine.reconciler import reconcile_once
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import Forbidden, Throttled

@@ -7,23 +7,23 @@ from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
+from controller.engine.converge import converge
 from controller.engine.daemon.pass_events import events_of
 from controller.engine.daemon.worker import has_failed
-from controller.engine.reconcile.converge import converge
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionMode, Fleet
 from providers.errors import Conflict, OutcomeUnknown, ProviderError
 from providers.middleware import Call, Change, Middleware
-from providers.simulated.model.scenario import Call as SimulatedCall
-from providers.simulated.model.scenario import CallFailure
+from providers.simulated.world.scenario import Call as SimulatedCall
+from providers.simulated.world.scenario import CallFailure
 from tests.engine.reconcile.reconcile_setup import a_provider, converged_provider, fail, run, web
 from tests.harness.virtual_time import LoopClock, run_in_time_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import Clock
 
 T = TypeVar("T")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from controller.core.model.reasons import Prevented
-from controller.engine.reconcile.outcome import Verb
-from providers.simulated.model.scenario import ForeignEdit
+from controller.engine.execute.outcome import Verb
+from providers.simulated.world.scenario import ForeignEdit
 from tests.engine.reconcile.reconcile_setup import converged_provider, names, one_pass, web
 from tests.harness.builders import REF
 

@@ -15,12 +15,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.observed import Memory
-from controller.engine.reconcile.converge import EndReason
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionMode, EvictionPolicy, Spot
 from providers.base import LockLevel, Priority
-from providers.simulated.model.faults import Faults
-from providers.simulated.model.scenario import (
+from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.faults import Faults
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
@@ -31,7 +32,6 @@ from providers.simulated.model.scenario import (
     ExtensionFault,
     LockFault,
 )
-from providers.simulated.provider import SimulatedProvider
 from tests.engine.reconcile.altered_provider import TurnTakingProvider
 from tests.engine.reconcile.reconcile_setup import a_provider, all_passes, run, web
 from tests.harness.builders import REF

@@ -10,10 +10,10 @@ import pytest
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.steps import Approval
-from controller.core.report.spec_match import Mismatch
-from controller.engine.reconcile.outcome import Verb, accepted, not_sent, refused
-from controller.engine.reconcile.pass_report import Incident, PassReport, Verdict
-from controller.engine.reconcile.reconciler import apply_plan, reconcile_once, run_pass
+from controller.core.status.spec_match import Mismatch
+from controller.engine.execute.outcome import Verb, accepted, not_sent, refused
+from controller.engine.pass_report import Incident, PassReport, Verdict
+from controller.engine.reconciler import apply_plan, reconcile_once, run_pass
 from providers.base import ScaleSetRef
 from providers.errors import (
     Conflict,
@@ -28,7 +28,7 @@ from providers.errors import (
     Throttled,
     Transient,
 )
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     a_provider,

@@ -8,13 +8,13 @@ from datetime import timedelta
 
 import pytest
 
-from controller.engine.reconcile.pass_report import Verdict
+from controller.engine.pass_report import Verdict
 from controller.engine.setup.replay import replay
 from controller.engine.system.clock import Clock, LoopClock, MonotonicClock, WallClock, sleep_unless
 from controller.engine.system.trusted_clock import TrustedClock
 from controller.formats.documents.observation import observation_document, read_observation
 from controller.formats.text import json_text
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.reconcile.reconcile_setup import converged_provider, one_pass, run, web
 from tests.harness.builders import NOW, a_lock, members_in, observed
 from tests.harness.virtual_time import run_in_time_of

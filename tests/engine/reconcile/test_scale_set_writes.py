@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model import tags
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.execute.outcome import Verb
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller
 from providers.base import ProvisioningState
 from providers.middleware import Middleware
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, CapacityLimit
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.engine.reconcile.altered_provider import AlteredProvider
 from tests.engine.reconcile.reconcile_setup import (
     A_WHILE,

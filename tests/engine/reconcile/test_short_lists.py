@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model import tags
-from controller.engine.reconcile.outcome import Verb
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.execute.outcome import Verb
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Rejected

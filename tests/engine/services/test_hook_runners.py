@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
-from controller.cli.options.config_file import read_config
 from controller.core.model.hooks import HookAnswer, HookCall, HookPhase, HookResult
-from controller.engine.services.hook_definition import HookDefinition
-from controller.engine.services.hook_runners import ConfiguredHooks, DoneHooks
+from controller.engine.hooks.hook_definition import HookDefinition
+from controller.engine.hooks.hook_runners import ConfiguredHooks, DoneHooks
 from controller.engine.system.clock import WallClock
 from providers.emulator.certificate import make_certificates
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.reconcile.reconcile_setup import web
 from tests.harness.builders import NOW
 from tests.harness.loopback import serving

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.services.document_files import DocumentFiles
-from controller.engine.services.template_stores import DocumentTemplateStore, MemoryTemplateStore
+from controller.engine.observe.document_files import DocumentFiles
+from controller.engine.observe.template_stores import DocumentTemplateStore, MemoryTemplateStore
 from controller.engine.setup.leases import LeaseSettings, documents_beside_leases
 from controller.spec.values import PoolVersion, SizeChoice, Template
 from providers.azure.leases import AzureLeases, LeaseAccess
@@ -24,7 +24,7 @@ from tests.harness.fakes.azurite import KEY
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from controller.engine.services.interfaces import TemplateStore
+    from controller.engine.services import TemplateStore
     from providers.leases import DocumentStore
     from tests.harness.fakes.azurite import Azurite
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.reconcile.converge import EndReason, converge
-from controller.engine.reconcile.pass_report import Verdict
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason, converge
+from controller.engine.pass_report import Verdict
+from controller.engine.reconciler import run_pass
 from controller.engine.setup.compose import CompositionError, Settings, compose
 from providers.errors import OutcomeUnknown
 from tests.engine.reconcile.reconcile_setup import run, web

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
-from controller.engine.services.fenced import fenced_services
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.hooks.fenced import fenced_services
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.services import Services
 from controller.engine.setup.compose import Composition, Settings
 from controller.engine.setup.leases import LeaseSettings
 from controller.engine.setup.services import with_services
 from controller.spec.values import PoolVersion, Template
 from providers.errors import LeaseLost
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.reconcile.reconcile_setup import a_provider, web
 from tests.harness.builders import NOW, REF
 from tests.harness.fakes.scripted_hooks import ScriptedHooks

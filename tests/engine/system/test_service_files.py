@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from controller.core.desired.accepted_specs import AcceptedSpecs
+from controller.core.acceptance.accepted_specs import AcceptedSpecs
 from controller.engine.daemon.last_good_specs import LastGoodSpecs
 from controller.engine.lease.fleet_lease import NoLease
 from controller.engine.system.file_locks import HostLocks

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.desired.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.engine.daemon.summary_watch import LOCKS_AT_ONCE, ProviderWatch
 from controller.engine.lease.fleet_lease import NoLease
-from controller.engine.watching.summary_watch import LOCKS_AT_ONCE, ProviderWatch
 from tests.engine.daemon.daemon_setup import accepted_spec, accepted_specs, fleet_named, run_daemon
 from tests.engine.daemon.test_daemon import with_empty_sets
 from tests.engine.watching.test_summary_watch import RESYNC, Counter

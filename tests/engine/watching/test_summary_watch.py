@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.core.read_budget import compute_resyncs
-from controller.engine.reconcile.other_fleets import OtherFleets, SourcedFleet
-from controller.engine.watching.summary_watch import ProviderWatch
+from controller.core.requeue.read_budget import compute_resyncs
+from controller.engine.daemon.summary_watch import ProviderWatch
+from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
 from controller.spec.values import Repair
 from providers.base import PowerOperation
 from providers.errors import Forbidden, Transient
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from providers.simulated.provider import SimulatedProvider
-    from providers.summary.interface import VmSummary
+    from providers.summary import VmSummary
     from tests.engine.daemon.daemon_setup import DaemonSetup
 
 pytestmark = pytest.mark.slow(seconds=0.5)

@@ -15,13 +15,13 @@ from benchmarks.scale.__main__ import PAGE, PARTS
 from benchmarks.scale.table import MARKER, Row, Size, failed_row, markdown, with_table
 from benchmarks.scale.virtual_azure import VirtualAzure
 from controller.core.model.tags import MANAGER
-from controller.core.schedule import Urgency
+from controller.core.requeue.schedule import Urgency
+from controller.engine.daemon.tag_watch import TagDifferences
 from controller.engine.daemon.work_queue import Batch, WorkQueue
-from controller.engine.gate.read_budget import ReadBudgets
+from controller.engine.middleware.read_budget import ReadBudgets
 from controller.engine.system.clock import LoopClock
-from controller.engine.watching.tag_watch import TagDifferences
 from controller.web.health import ready_checks
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.daemon_setup import fleet_named
 from tests.harness.builders import NOW
 from tests.harness.call_counts import counting_calls

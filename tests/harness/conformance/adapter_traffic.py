@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from controller.engine.reconcile.converge import converge
+from controller.engine.converge import converge
 from controller.spec.compile import compile_specs
 from controller.spec.values import DeletionMode
 from controller.spec.yaml.source import SourceFile

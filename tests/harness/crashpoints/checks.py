@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from providers.base import ScaleSetRef, ScaleSetSnapshot
     from providers.middleware import Change
     from providers.simulated.leases import LeaseTable
-    from providers.simulated.model.records import LockRecord
     from providers.simulated.region import SimulatedRegion
+    from providers.simulated.world.records import LockRecord
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
     from tests.harness.stories.story_setup import Environment

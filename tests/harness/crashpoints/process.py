@@ -15,18 +15,18 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TypeVar
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import Trail, Writer
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.last_good_specs import LastGoodSpecs
 from controller.engine.daemon.spec_watcher import SpecWatcher
-from controller.engine.gate.lease_fence import with_lease
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import CommandLease, NoLease, key_of
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
-from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.reconciler import ProviderWrapper
+from controller.engine.middleware.lease_fence import with_lease
+from controller.engine.pass_report import PassReport
+from controller.engine.reconciler import ProviderWrapper
 from controller.engine.setup.leases import while_holding
 from controller.engine.system.clock import LoopClock
 from controller.engine.system.state_directory import StateDirectory, locked_directory

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from controller.core.model.tags import parse_orphan_mark
 from controller.engine.lease.held_leases import LeaseTimes
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.pass_report import PassReport
 from controller.spec.values import Fleet
 from providers.middleware import Call
 from providers.simulated.leases import LeaseTable

@@ -21,14 +21,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.model.hooks import HookResult
-from providers.simulated.actions import slot_resources
-from providers.simulated.model.capacity import zone_is_down
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated import slot_resources
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.slot_fleet import disks_of, host_name
 
 if TYPE_CHECKING:
     from controller.core.model.hooks import HookCall
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.slot_fleet import SlotFleet
 
 START_MINUTES = 8

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.base import PowerOperation
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,

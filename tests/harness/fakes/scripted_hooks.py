@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookResult
-from controller.engine.services.hook_definition import not_defined
+from controller.engine.hooks.hook_definition import not_defined
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

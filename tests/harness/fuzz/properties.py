@@ -12,8 +12,8 @@ import yaml
 
 from controller.cli.output.diagnostics import FORMATS
 from controller.spec.compile import SpecSet, compile_specs
-from controller.spec.diagnostics.codes import Code
-from controller.spec.diagnostics.diagnostic import Diagnostic
+from controller.spec.diagnostic import Diagnostic
+from controller.spec.error_codes import Code
 from controller.spec.yaml.nodes import Node, ScalarNode, SequenceNode, is_null, to_python
 from controller.spec.yaml.source import SourceFile
 from controller.spec.yaml.syntax import Composed, compose

@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from controller.cli.output.audit_text import change_document, change_lines, examination_text
-from controller.cli.terminal.screen import Screen
+from controller.cli.output.screen import Screen
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
 from controller.engine.audit.hash_chain import CHAIN_START, Anchor, next_record, read_record

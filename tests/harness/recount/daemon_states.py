@@ -7,12 +7,12 @@ from enum import StrEnum
 from typing import Any
 
 from controller.cli.output.describe_text import sections_of
-from controller.cli.terminal.screen import Screen
-from controller.core.desired.accepted_specs import AcceptedSpec, Freeze, FreezeReason, key_of
-from controller.core.report.conditions import conditions_after, spec_version, stop_cause
+from controller.cli.output.screen import Screen
+from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason, key_of
+from controller.core.status.conditions import conditions_after, spec_version, stop_cause
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.pass_report import PassReport
 from controller.web.api import fleet_item, fleet_view_of
 from controller.web.gauges import MetricsSnapshot, StateCollector
 from controller.web.pages import Pages

@@ -7,20 +7,20 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
-from controller.cli.inspect.pass_results import exit_code
+from controller.cli.handlers.pass_results import exit_code
 from controller.cli.options.wait_conditions import parse_goal
 from controller.cli.output.get_tables import table
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import plan_text
-from controller.cli.terminal.screen import Screen
-from controller.core.desired.accepted_specs import AcceptedSpec, key_of
+from controller.cli.output.screen import Screen
+from controller.core.acceptance.accepted_specs import AcceptedSpec, key_of
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
 from controller.core.model.snapshots import read_member
-from controller.core.report.conditions import conditions_after
+from controller.core.status.conditions import conditions_after
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.pass_report import PassReport
 from controller.engine.setup.replay import replay
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.views.observed_fleet import ObservedFleet

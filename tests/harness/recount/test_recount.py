@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.model.steps import Plan
-from controller.core.report import conditions, sla, spec_match, status
+from controller.core.status import conditions, sla, spec_match, status
 from controller.formats.views import fleet_view, instance_facts
 from tests.harness.recount import surfaces
 from tests.harness.recount.contradictions import contradictions, old_answers

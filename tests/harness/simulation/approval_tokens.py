@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import APPROVED
-from controller.core.safety import approvals
-from controller.core.safety.limits import approval_token
+from controller.core.protection import approvals
+from controller.core.protection.limits import approval_token
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet

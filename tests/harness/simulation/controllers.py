@@ -14,13 +14,13 @@ from controller.core.model.observed import Memory
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import Trail, TrailError, Writer
 from controller.engine.daemon.service import Service, ServiceSettings
-from controller.engine.gate.lease_fence import with_lease
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import CommandLease, FleetLease, NoLease, key_of
 from controller.engine.lease.held_leases import HeldLeases
 from controller.engine.lease.sharded_lease import DaemonShardLease
-from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.middleware.lease_fence import with_lease
+from controller.engine.pass_report import PassReport
+from controller.engine.reconciler import reconcile_once
 from controller.engine.setup.compose import Composition
 from controller.engine.setup.leases import while_holding
 from controller.engine.system.host import Host

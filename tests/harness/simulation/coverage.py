@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented, Reason
 from tests.harness.simulation.options import Fault
 

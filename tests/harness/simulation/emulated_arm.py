@@ -21,7 +21,7 @@ from providers.azure.http.rate_limits import Rates
 from providers.azure.provider import AzureProvider
 from providers.emulator.http.emulator import Settings
 from providers.emulator.services import make_emulator
-from providers.simulated.model.scenario import NotOffered
+from providers.simulated.world.scenario import NotOffered
 from tests.harness.fakes.emulated_azure import ORIGIN, send_to_emulator
 from tests.harness.fakes.fake_arm import FakeTransport, Reply, SentRequest
 from tests.harness.simulation.event_loop import pass_time

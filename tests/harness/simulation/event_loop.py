@@ -20,7 +20,7 @@ from functools import partial
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, TypeVar, TypeVarTuple
 
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 
 if TYPE_CHECKING:
     import random

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from controller.core.scale import creation_room
-from controller.engine.reconcile import creation, deletion, scale_set_writes
+from controller.core.scaling import creation_room
+from controller.engine.execute import creation, deletion, scale_set_writes
 from providers.errors import LeaseLost, NotRecorded, OutcomeUnknown
 
 if TYPE_CHECKING:
-    from controller.engine.reconcile.outcome import Outcome
+    from controller.engine.execute.outcome import Outcome
 
 WORDS: Mapping[str, str] = {
     "waits for deletions": creation_room.WAITS_FOR_DELETION,

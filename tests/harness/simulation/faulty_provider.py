@@ -17,7 +17,7 @@ from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import ProviderError
 from providers.middleware import Call, Change, Middleware
 from providers.shielding import shield
-from providers.simulated.model import error_texts
+from providers.simulated.world import error_texts
 from tests.harness.simulation.change import Change as CheckedChange
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault

@@ -9,7 +9,7 @@ from controller.core.model import tags
 from controller.core.model.serials import serial_of
 from controller.core.model.snapshots import parse_serials
 from providers.base import TagChange
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.resources import is_disk
 from tests.harness.crash import is_off
 from tests.harness.simulation.change import Change, FleetView
@@ -17,10 +17,10 @@ from tests.harness.simulation.change import Change, FleetView
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from controller.core.report.conditions import ConditionHistory
+    from controller.core.status.conditions import ConditionHistory
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord, OrphanRecord
+    from providers.simulated.world.records import InstanceRecord, OrphanRecord
     from tests.harness.simulation.audit_evidence import Evidence
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model import tags
 from controller.core.model.manager import ManagerRecord, format_record
 from controller.core.model.reasons import Prevented
@@ -26,9 +26,10 @@ from providers.base import (
     ScaleSetSnapshot,
     SubnetFacts,
 )
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import PlannedFailure
-from providers.simulated.model.scenario import (
+from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import PlannedFailure
+from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,
@@ -38,7 +39,6 @@ from providers.simulated.model.scenario import (
     NotOffered,
     Window,
 )
-from providers.simulated.world import events
 from tests.harness.simulation.bugs.scripts import (
     SETTLE_SECONDS,
     commit,

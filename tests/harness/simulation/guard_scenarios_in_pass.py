@@ -7,10 +7,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from controller.core.model.phase import CREATION_TIMEOUT
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import ForeignEdit
+from controller.core.model.availability import CREATION_TIMEOUT
 from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import ForeignEdit
 from tests.harness.simulation.bugs.scripts import SETTLE_SECONDS, quiet_options, set_replicas
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.guard_scenarios import (

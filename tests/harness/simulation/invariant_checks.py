@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
 from controller.core.model import tags
-from controller.engine.reconcile.outcome import Verb
+from controller.engine.execute.outcome import Verb
 from providers.errors import ProviderError
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.ground_truth import GroundTruth
 from tests.harness.simulation.invariants import (
     authorization,
@@ -31,10 +31,10 @@ from tests.harness.simulation.invariants import names as by_name
 from tests.harness.simulation.options import Fault
 
 if TYPE_CHECKING:
-    from controller.core.report.conditions import ConditionHistory
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.status.conditions import ConditionHistory
+    from controller.engine.pass_report import PassReport
     from providers.base import ScaleSetRef, ScaleSetSnapshot
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World

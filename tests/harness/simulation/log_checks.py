@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.pass_report import PassReport
 from tests.harness.simulation.execution_guards import guards_of
 from tests.harness.simulation.invariants import containment, deletions
 from tests.harness.simulation.plan_checks import violations
@@ -14,7 +14,7 @@ from tests.harness.simulation.spec_repository import SECOND
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from controller.core.report.events import Event
+    from controller.core.model.events import Event
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
     from tests.harness.simulation.process import Process

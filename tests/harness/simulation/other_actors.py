@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 from controller.core.model import tags
 from controller.sources.base import SourceErrorCode
 from providers.base import Health, LockLevel, PowerOperation
-from providers.simulated.model.faults import Faults
-from providers.simulated.model.scenario import (
+from providers.simulated.world import events
+from providers.simulated.world.faults import Faults
+from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,
@@ -21,7 +22,6 @@ from providers.simulated.model.scenario import (
     Scenario,
     ZoneOutage,
 )
-from providers.simulated.world import events
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
@@ -35,7 +35,7 @@ from tests.harness.simulation.spec_repository import (
 )
 
 if TYPE_CHECKING:
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.world import World
 
 _CREATION_FAILURES = (

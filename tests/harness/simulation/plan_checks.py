@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.marks import marks_by_name, read_marks
+from controller.core.model.availability import NOT_SERVING, Phase, classify
 from controller.core.model.disruptions import Stage
-from controller.core.model.phase import NOT_SERVING, Phase, classify
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.model.tags import REPLACES
-from controller.core.records.marks import marks_by_name, read_marks
-from controller.core.scale.victim_reasons import UNANSWERED
+from controller.core.scaling.victim_reasons import UNANSWERED
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.spec_traits import Traits
@@ -26,7 +26,7 @@ from tests.harness.simulation.spec_traits import Traits
 if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
 Check = Callable[["Observed", "Plan"], Iterator[str]]

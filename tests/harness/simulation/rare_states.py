@@ -16,10 +16,10 @@ from controller.core.model.serials import serial_of
 from controller.core.model.set_up import parse_set_up
 from providers.base import PowerState, ScaleSetSnapshot
 from providers.errors import Rejected
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import PlannedFailure, Problem
-from providers.simulated.model.scenario import ForeignInstance
 from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import PlannedFailure, Problem
+from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.simulation.options import Fault
 from tests.harness.simulation.spec_repository import DesiredFleet
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.base import ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.world import World
 
 _YEARS_SECONDS = 400 * 86_400.0

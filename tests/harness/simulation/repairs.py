@@ -6,15 +6,15 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import FLEET, HOLD, OWNER, owner_mark
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import ForeignEdit
 from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import ForeignEdit
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from providers.simulated.model.records import InstanceRecord
-    from providers.simulated.model.scenario import Scenario
+    from providers.simulated.world.records import InstanceRecord
+    from providers.simulated.world.scenario import Scenario
     from tests.harness.simulation.world import World
 
 _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})

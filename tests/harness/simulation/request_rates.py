@@ -10,15 +10,15 @@ from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from controller.core.read_budget import LIST_CAPACITY, LISTS_PER_SECOND, TOTAL_SHARE
-from controller.core.schedule import LONGEST_BACKOFF_SECONDS
+from controller.core.requeue.read_budget import LIST_CAPACITY, LISTS_PER_SECOND, TOTAL_SHARE
+from controller.core.requeue.schedule import LONGEST_BACKOFF_SECONDS
 from providers.errors import Conflict, Throttled
 from tests.harness.simulation.options import Coordination
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from providers.base import ScaleSetRef
     from providers.errors import ProviderError
     from tests.harness.simulation.process import Process

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.schedule import LONGEST_BACKOFF_SECONDS
+from controller.core.requeue.schedule import LONGEST_BACKOFF_SECONDS
 from tests.harness.simulation.bugs.scripts import DENIED_SECONDS, one_fleet_is_denied, quiet_options
 from tests.harness.simulation.options import Coordination, Options
 from tests.harness.simulation.request_rates import FIRST_TRIES

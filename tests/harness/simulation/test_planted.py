@@ -6,7 +6,7 @@ import inspect
 
 import pytest
 
-from controller.core.scale import deletion_check
+from controller.core.scaling import deletion_check
 from tests.harness.simulation.bugs import wrong_assumptions
 from tests.harness.simulation.planted import BUGS, hunt, planted
 from tests.harness.simulation.planted_table import TABLE, found_in, rows_of, with_rows

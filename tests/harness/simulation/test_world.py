@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from controller.core.model.reasons import Prevented
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.pass_report import PassReport
 from providers.base import ScaleSetRef
 from providers.errors import Forbidden
-from providers.simulated.model.scenario import CreationFault, CreationOutcome
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.harness.simulation.bugs.scripts import SETTLE_SECONDS, quiet_options, set_replicas
 from tests.harness.simulation.coverage import EXPECTED, not_covered
 from tests.harness.simulation.event_loop import pass_time

@@ -16,20 +16,20 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from controller.core.model.phase import CREATION_TIMEOUT
+from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.engine.lease.held_leases import LeaseTimes
-from controller.engine.services.interfaces import NO_SERVICES, Services
+from controller.engine.services import NO_SERVICES, Services
 from controller.engine.system.clock import Clock
 from controller.sources.base import SourceErrorCode
 from controller.spec.values import Fleet
 from providers.base import Provider, ScaleSetRef
 from providers.simulated.leases import LeaseTable
-from providers.simulated.model.rng import SeededRng
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.rng import SeededRng
+from providers.simulated.world.scenario import Scenario
 from providers.simulated.world.world import World as RegionWorld
 from tests.harness.simulation import event_loop as virtual
 from tests.harness.simulation import repairs

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from controller.spec.values import EvictionPolicy, Placement, Spot, WhenUnsatisfiable
 from providers.base import Document, LockLevel, PowerOperation
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,

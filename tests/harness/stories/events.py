@@ -18,8 +18,8 @@ from providers.base import (
     ScaleSetRequest,
     TagChange,
 )
-from providers.simulated.model.scenario import Eviction, ForeignEdit
 from providers.simulated.world import events
+from providers.simulated.world.scenario import Eviction, ForeignEdit
 from tests.harness.builders import D2S
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.stories.story_setup import Environment, place_of, with_replicas

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from controller.core.model import tags
-from controller.core.model.phase import CREATION_TIMEOUT
+from controller.core.model.availability import CREATION_TIMEOUT
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import Priority, ScaleSetRef
-from providers.simulated.model import locks
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import InstanceRecord, OrphanRecord
+from providers.simulated.world import locks
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import InstanceRecord, OrphanRecord
 from tests.harness.stories.story_setup import Environment
 
 _HALF_AN_HOUR = 1800.0

@@ -8,7 +8,7 @@ from controller.spec.values import (
     Quorum,
     Spot,
 )
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, Scenario
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, Scenario
 from tests.harness.builders import a_fleet, a_pool
 from tests.harness.stories.events import (
     StoryEvent,

@@ -12,12 +12,12 @@ from dataclasses import dataclass, field, replace
 from random import Random
 
 from controller.core.model.observed import Memory
-from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.reconciler import ProviderWrapper, run_pass
+from controller.engine.pass_report import PassReport
+from controller.engine.reconciler import ProviderWrapper, run_pass
 from controller.engine.system.clock import Clock
 from controller.spec.values import Fleet
 from providers.base import Provider, ScaleSetRef
-from providers.simulated.model.scenario import Scenario
+from providers.simulated.world.scenario import Scenario
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.invariants import violations
 from tests.harness.stories import transcript

@@ -7,17 +7,17 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from random import Random
 
-from controller.core.members.extensions import template_extensions
+from controller.core.lifecycle.extensions import template_extensions
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create
-from controller.engine.reconcile.instance_requests import instance_request
+from controller.engine.execute.instance_requests import instance_request
 from controller.spec.values import Fleet
 from providers.base import InstallExtension, Priority, ScaleSetRef, ScaleSetRequest
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import InstanceRecord
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import InstanceRecord
+from providers.simulated.world.scenario import Scenario
 from tests.harness.builders import D2S, NOW
 
 START_SECONDS = 7200.0

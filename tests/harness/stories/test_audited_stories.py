@@ -12,7 +12,7 @@ from controller.engine.audit.hash_chain import check_chain
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import Trail
 from controller.engine.audit.trail_files import read_head, read_lines
-from controller.engine.reconcile.reconciler import ProviderWrapper
+from controller.engine.reconciler import ProviderWrapper
 from tests.engine.audit.trails import a_trail, bodies
 from tests.harness.crash import When
 from tests.harness.stories.all_stories import ALL_STORIES

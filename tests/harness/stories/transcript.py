@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
+from controller.core.model.availability import classify
 from controller.core.model.observed import Member, Observed
-from controller.core.model.phase import classify
 from controller.core.model.steps import (
     Create,
     Delete,
@@ -21,8 +21,8 @@ from controller.core.model.steps import (
     Tag,
     Victim,
 )
-from controller.engine.reconcile.outcome import Outcome
-from controller.engine.reconcile.pass_report import PassReport
+from controller.engine.execute.outcome import Outcome
+from controller.engine.pass_report import PassReport
 from controller.spec.values import Fleet
 from tests.harness.stories.recording_provider import CallLog
 from tests.harness.stories.story_setup import Environment, place_of

@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model.tags import MANAGER, SERIALS
-from controller.engine.reconcile.converge import EndReason, converge
-from controller.engine.reconcile.manager_record import end_command
-from controller.engine.services.interfaces import Services
-from controller.engine.services.lookups import Lookups
+from controller.engine.converge import EndReason, converge
+from controller.engine.execute.manager_record import end_command
+from controller.engine.observe.lookups import Lookups
+from controller.engine.services import Services
 from controller.spec.compile import compile_specs
 from controller.spec.values import Controller
 from controller.spec.yaml.source import SourceFile
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
 from providers.base import LockLevel, ScaleSetRequest
-from providers.simulated.model.scenario import CreationFault, CreationOutcome
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.harness.builders import REF, a_fleet
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import an_error
@@ -32,8 +32,8 @@ from tests.providers.region_setup import START
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from controller.engine.reconcile.converge import Convergence
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.converge import Convergence
+    from controller.engine.pass_report import PassReport
     from tests.harness.fakes.fake_arm import Reply, SentRequest
 
 pytestmark = pytest.mark.slow(seconds=0.15)

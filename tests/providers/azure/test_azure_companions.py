@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from providers.companions.interface import (
+from providers.companions import (
     Associate,
     BackupItem,
     Dissociate,

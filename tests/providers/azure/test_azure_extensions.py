@@ -12,29 +12,29 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.context.planning_context import build_context
-from controller.core.members.drift import find_drift
+from controller.core.lifecycle.drift import find_drift
 from controller.core.model.observed import Memory
-from controller.engine.reconcile.converge import EndReason, converge
-from controller.engine.reconcile.observe import observe_fleet
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason, converge
+from controller.engine.observe.fleet import observe_fleet
+from controller.engine.reconciler import run_pass
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
-from providers.azure.documents.views import Vm, VmPage, decode, instance_of
 from providers.azure.http.request_limits import limits_of
+from providers.azure.views import Vm, VmPage, decode, instance_of
 from providers.base import (
     Extension,
     Failure,
     InstallExtension,
     ProvisioningState,
 )
-from providers.simulated.model.scenario import ExtensionFault
+from providers.simulated.world.scenario import ExtensionFault
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, SentRequest, azure_setup
 from tests.providers.azure.arm_documents import a_vm, an_instance_view, arm_with
 from tests.providers.region_setup import REF, an_empty_region, run
 
 if TYPE_CHECKING:
-    from controller.engine.reconcile.converge import Convergence
+    from controller.engine.converge import Convergence
     from controller.spec.values import Fleet
     from providers.base import Document
 

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import pytest
 
-from controller.engine.reconcile.pass_report import PassReport
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.pass_report import PassReport
+from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionMode
 from providers.base import LockLevel
 from providers.errors import Locked

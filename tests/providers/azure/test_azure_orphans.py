@@ -11,14 +11,14 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.model.steps import Plan
-from controller.engine.reconcile.converge import EndReason, converge
-from controller.engine.reconcile.reconciler import run_pass
+from controller.engine.converge import EndReason, converge
+from controller.engine.reconciler import run_pass
 from controller.spec.values import Fleet
 from providers.azure.network import IMPLIED as PROVIDER_HEADER
 from providers.base import Document, OrphanKind
 from providers.emulator.http.envelope import IMPLIED as EMULATOR_HEADER
-from providers.simulated.model.scenario import DeletionFault, Scenario
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import DeletionFault, Scenario
 from tests.harness.builders import NOW, REF, TEMPLATE, a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, SentRequest, an_error

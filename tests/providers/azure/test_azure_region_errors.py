@@ -11,8 +11,8 @@ from providers.azure.http.errors import error_of
 from providers.azure.http.responses import Answer
 from providers.emulator.http.errors import arm_error_of
 from providers.errors import OutcomeUnknown, ProviderError, QuotaExceeded
-from providers.simulated.model import error_texts
-from providers.simulated.model.quota import Shortage
+from providers.simulated.world import error_texts
+from providers.simulated.world.quota import Shortage
 from tests.providers.region_setup import REF, START
 
 ERRORS: dict[str, ProviderError] = {

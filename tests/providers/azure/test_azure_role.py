@@ -22,9 +22,9 @@ from providers.base import (
     TagChange,
     TrafficChange,
 )
-from providers.monitoring.interface import Aggregation, MetricQuestion
-from providers.simulated.model.scenario import MetricValue, Scenario
-from providers.slots.resources import DiskGrowth, ResourceRequest, ResourceType
+from providers.monitoring import Aggregation, MetricQuestion
+from providers.simulated.world.scenario import MetricValue, Scenario
+from providers.slots import DiskGrowth, ResourceRequest, ResourceType
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, SentRequest, azure_setup
 from tests.providers.azure.arm_documents import a_vm, an_instance_view, arm_with

@@ -11,7 +11,7 @@ import pytest
 
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
-from providers.azure.summary.scale_set_lists import MIN_CALLS
+from providers.azure.scale_set_lists import MIN_CALLS
 from providers.base import ScaleSetRequest
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply

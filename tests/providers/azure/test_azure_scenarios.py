@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from controller.engine.reconcile.converge import Convergence, EndReason, converge
+from controller.engine.converge import Convergence, EndReason, converge
 from controller.spec.values import Fleet, Placement
 from providers.base import Provider
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, KnownSubnet, Scenario
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
 from providers.simulated.scenario_file import read_scenario
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, KnownSubnet, Scenario
 from tests.harness.builders import TEMPLATE, a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.region_setup import REF, START, run

@@ -13,7 +13,7 @@ from providers.azure.http.transport import READ_SECONDS
 from providers.azure.provider import AzureProvider
 from providers.base import NetworkFacts, NetworkQuestion
 from providers.errors import Throttled, Transient
-from providers.simulated.model.clock import VirtualClock
+from providers.simulated.world.clock import VirtualClock
 from tests.harness.fakes.fake_arm import ARM, NOW, FakeClock, FakeTransport, Reply
 from tests.harness.virtual_time import LoopClock, run_in_time_of
 from tests.providers.region_setup import REF, run

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.services.document_files import DocumentFiles
-from providers.azure.documents.stored_sizes import StoredSizes
+from controller.engine.observe.document_files import DocumentFiles
 from providers.azure.http.pipeline import ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Rates
 from providers.azure.provider import AzureProvider
+from providers.azure.stored_sizes import StoredSizes
 from tests.harness.fakes.emulated_azure import ORIGIN, EmulatedCloud
 from tests.providers.region_setup import REF, run
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from providers.azure import group_lists
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
-from providers.azure.summary import group_lists
 from providers.base import LockLevel, OrphanQuery, PowerOperation, PowerState, ProvisioningState
 from providers.errors import Transient
 from providers.simulated.provider import SimulatedProvider
-from providers.summary.interface import summary_of
+from providers.summary import summary_of
 from tests.harness.builders import REF
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply

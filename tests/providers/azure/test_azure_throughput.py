@@ -12,15 +12,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.engine.gate.request_gate import gated_provider
-from controller.engine.gate.retry_after import RetryAfterTimes
-from controller.engine.gate.slow_start import SlowStart
+from controller.engine.converge import EndReason, converge
 from controller.engine.lease.fleet_lease import NoLease, key_of
-from controller.engine.reconcile.converge import EndReason, converge
+from controller.engine.middleware.request_gate import gated_provider
+from controller.engine.middleware.retry_after import RetryAfterTimes
+from controller.engine.middleware.slow_start import SlowStart
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.region import SimulatedRegion
+from providers.simulated.world.scenario import Scenario
 from tests.harness.builders import a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.simulation.approval_tokens import tokens_for
@@ -31,7 +31,7 @@ from tests.providers.region_setup import START
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from controller.engine.reconcile.converge import Convergence
+    from controller.engine.converge import Convergence
     from controller.spec.values import Fleet
     from providers.base import Provider
     from tests.harness.fakes.fake_arm import Reply, SentRequest

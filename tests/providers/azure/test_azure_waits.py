@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.polling import Polling, ready_seconds, settled_seconds
-from controller.engine.reconcile.converge import EndReason, converge
-from controller.engine.reconcile.reconciler import reconcile_once
-from controller.engine.services.interfaces import Services
+from controller.core.requeue.polling import Polling, ready_seconds, settled_seconds
+from controller.engine.converge import EndReason, converge
+from controller.engine.reconciler import reconcile_once
+from controller.engine.services import Services
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
 from providers.simulated.region import SimulatedRegion

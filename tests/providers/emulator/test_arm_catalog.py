@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from providers.simulated.model.scenario import NotOffered
+from providers.simulated.world.scenario import NotOffered
 from tests.harness.fakes.arm_clients import (
     RESOURCE_GROUP,
     SUBSCRIPTION_ID,

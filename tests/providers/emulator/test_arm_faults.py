@@ -6,8 +6,8 @@ import pytest
 
 from providers.emulator.http.errors import arm_error_of
 from providers.errors import ProviderError
-from providers.simulated.model import error_texts
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world import error_texts
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.harness.fakes.arm_clients import (
     SCALE_SET,
     VM,

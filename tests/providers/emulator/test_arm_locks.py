@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from providers.simulated.model.scenario import Window
+from providers.simulated.world.scenario import Window
 from tests.harness.fakes.arm_clients import (
     LOCKS,
     RESOURCE_GROUP,

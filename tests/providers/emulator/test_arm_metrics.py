@@ -8,7 +8,7 @@ import pytest
 
 from providers.emulator.http.messages import Reply, Request
 from providers.emulator.pipeline import answer
-from providers.simulated.model.scenario import MetricValue, Scenario
+from providers.simulated.world.scenario import MetricValue, Scenario
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.region_setup import REF
 

@@ -7,7 +7,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from providers.emulator.http.emulator import Settings
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,

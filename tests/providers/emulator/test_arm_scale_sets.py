@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from providers.simulated.model.scenario import DeleteUnderLock
+from providers.simulated.world.scenario import DeleteUnderLock
 from tests.harness.fakes.arm_clients import (
     LOCKS,
     SCALE_SET,

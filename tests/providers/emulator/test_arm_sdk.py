@@ -13,7 +13,7 @@ from azure.core.exceptions import (
     ResourceNotFoundError,
 )
 
-from providers.simulated.model.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.fakes.arm_clients import SCALE_SET_FILTER, a_client, a_scale_set, a_vm
 from tests.harness.fakes.arm_server import sdk_client
 from tests.providers.region_setup import run

@@ -9,8 +9,8 @@ import pytest
 from providers.emulator.hosting import RegionOptions, loaded_region
 from providers.emulator.http.emulator import Settings
 from providers.emulator.services import make_emulator
-from providers.simulated.model.scenario import Scenario
 from providers.simulated.region_file import RegionFileError, decode, encode
+from providers.simulated.world.scenario import Scenario
 from tests.harness.fakes.arm_clients import (
     LOCKS,
     RESOURCE_GROUP,

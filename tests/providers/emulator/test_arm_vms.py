@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from providers.simulated.model.scenario import CapacityLimit, NotOffered
+from providers.simulated.world.scenario import CapacityLimit, NotOffered
 from tests.harness.fakes.arm_clients import (
     IMAGE,
     LOCKS,

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from providers.emulator.services import make_emulator
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, CapacityLimit
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.harness.fakes.arm_clients import (
     LOCKS,
     RESOURCE_GROUP,

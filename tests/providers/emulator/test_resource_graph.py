@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from providers.emulator.resources.graph.rows import COLUMNS
+from providers.emulator.resources.kql_rows import COLUMNS
 from tests.harness.call_counts import count_calls
 from tests.harness.fakes.arm_clients import (
     SCALE_SET,

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from providers.emulator.deployments.template_functions import UNKNOWN, Scope, evaluate
-from providers.emulator.deployments.template_syntax import parse_expression
+from providers.arm_templates.evaluation import UNKNOWN, Scope, evaluate
+from providers.arm_templates.syntax import parse_expression
 from providers.emulator.http.errors import ArmError
 
 NET = "/subscriptions/sub/resourceGroups/rg/providers/Microsoft.Network"

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from providers.emulator.images.marketplace import IMAGES
-from providers.emulator.rules.marketplace import is_known
-from providers.simulated.model.scenario import ImageChange
+from providers.emulator.compute.marketplace import IMAGES
+from providers.emulator.compute.marketplace_rules import is_known
+from providers.simulated.world.scenario import ImageChange
 from tests.harness.fakes.arm_clients import (
     IMAGE,
     RESOURCE_GROUP,

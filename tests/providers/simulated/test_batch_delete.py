@@ -8,7 +8,7 @@ import pytest
 
 from providers.base import LockLevel, PowerOperation
 from providers.errors import Conflict, Locked
-from providers.simulated.model.scenario import (
+from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,

@@ -17,8 +17,8 @@ from providers.errors import (
     QuotaExceeded,
     Rejected,
 )
-from providers.simulated.model.scenario import Allocation, CapacityLimit, KnownSubnet
-from providers.simulated.model.scenario import NotOffered as UnavailableSize
+from providers.simulated.world.scenario import Allocation, CapacityLimit, KnownSubnet
+from providers.simulated.world.scenario import NotOffered as UnavailableSize
 from tests.providers.region_setup import (
     FIXED_SPREAD,
     MAX_SPREAD,

@@ -15,8 +15,8 @@ from providers.base import (
     TagChange,
 )
 from providers.errors import Conflict, Locked, NotFound
-from providers.simulated.model.lifecycle import AZURE_STATES, POWER_RULES, TRANSITIONS, Phase
-from providers.simulated.model.scenario import (
+from providers.simulated.world.lifecycle import AZURE_STATES, POWER_RULES, TRANSITIONS, Phase
+from providers.simulated.world.scenario import (
     Allocation,
     CapacityLimit,
     CreationFault,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from benchmarks.large_region import compiled, filled_emulator, filled_region, write_specs
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.reconciler import reconcile_once
 from providers.base import OrphanQuery
 from providers.emulator.http.emulator import Settings
 from providers.simulated.provider import SimulatedProvider

@@ -9,12 +9,12 @@ import pytest
 
 from benchmarks.large_region import compiled, filled_region, write_specs
 from controller.core.model import tags
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.reconciler import reconcile_once
 from providers.base import OrphanQuery
-from providers.simulated.actions.orphans import NARROW_FROM_VMS
-from providers.simulated.model.records import OrphanRecord, Resource
+from providers.simulated.orphans import NARROW_FROM_VMS
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region_file import encode
+from providers.simulated.world.records import OrphanRecord, Resource
 from tests.harness.call_counts import count_calls
 from tests.providers.region_setup import REF, VM_WITH_PUBLIC_IP, a_region, a_request, run
 from tests.providers.simulated.test_streamed_region import streamed

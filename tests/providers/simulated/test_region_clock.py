@@ -6,8 +6,8 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from providers.simulated.model.clock import VirtualClock
-from providers.simulated.model.rng import SeededRng
+from providers.simulated.world.clock import VirtualClock
+from providers.simulated.world.rng import SeededRng
 from tests.providers.region_setup import START, run
 
 

@@ -12,7 +12,9 @@ import pytest
 
 from providers.base import InstallExtension, LockLevel, PowerOperation, TagChange
 from providers.errors import ProviderError
-from providers.simulated.model.scenario import (
+from providers.simulated.provider import SimulatedProvider
+from providers.simulated.region_file import RegionFileError, decode, encode, open_region
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
@@ -23,8 +25,6 @@ from providers.simulated.model.scenario import (
     LockFault,
     ZoneOutage,
 )
-from providers.simulated.provider import SimulatedProvider
-from providers.simulated.region_file import RegionFileError, decode, encode, open_region
 from tests.providers.region_setup import (
     REF,
     ZONAL,

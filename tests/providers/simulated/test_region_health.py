@@ -17,9 +17,9 @@ from providers.base import (
     SingleDelete,
     TrafficChange,
 )
-from providers.simulated.model.scenario import BadTemplate, Cure, ImageChange, TemplateOutcome
 from providers.simulated.region_file import decode, encode
 from providers.simulated.scenario_file import ScenarioError, parse_scenario
+from providers.simulated.world.scenario import BadTemplate, Cure, ImageChange, TemplateOutcome
 from tests.providers.region_setup import (
     GALLERY_IMAGE,
     POOL,

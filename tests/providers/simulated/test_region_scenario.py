@@ -16,7 +16,8 @@ from providers.errors import (
     Throttled,
     Transient,
 )
-from providers.simulated.model.scenario import (
+from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
@@ -30,7 +31,6 @@ from providers.simulated.model.scenario import (
     NotOffered,
     Window,
 )
-from providers.simulated.provider import SimulatedProvider
 from tests.providers.region_setup import (
     REF,
     SETTLE_SECONDS,

@@ -9,7 +9,7 @@ import pytest
 
 from providers.base import ProvisioningState, ScaleSetRequest
 from providers.errors import Conflict, NotFound, ProviderError, Rejected
-from providers.simulated.model.scale_sets import check_single_placement_group
+from providers.simulated.world.scale_sets import check_single_placement_group
 from tests.providers.region_setup import (
     FIXED_SPREAD,
     MAX_SPREAD,

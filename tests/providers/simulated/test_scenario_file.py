@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from providers.simulated.model.scenario import Call, CallFailure, CallFault, CapacityLimit, Scenario
 from providers.simulated.scenario_file import (
     MAX_BYTES,
     ScenarioError,
@@ -15,6 +14,7 @@ from providers.simulated.scenario_file import (
     read_scenario,
     to_document,
 )
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Scenario
 
 HEAD = "apiVersion: evenkeel/v1alpha1\nkind: Scenario\n"
 EXAMPLES = sorted(Path(__file__).parents[3].joinpath("specs/scenarios").glob("*.yaml"))

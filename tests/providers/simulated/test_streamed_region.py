@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.large_region import compiled, filled_emulator, filled_region, write_specs
-from controller.engine.reconcile.reconciler import reconcile_once
+from controller.engine.reconciler import reconcile_once
 from controller.formats.documents.observation import observation_document
 from providers.documents import NamedDocument
 from providers.emulator.http.emulator import Settings
-from providers.simulated.model.vm_index import VmIndex
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region_file import RegionFileError, decode, encode, open_region
 from providers.simulated.vm_reader import MAX_PATTERNS
 from providers.simulated.world.attachments import ids_of
+from providers.simulated.world.vm_index import VmIndex
 from tests.harness.call_counts import count_calls
 from tests.harness.fakes.arm_clients import Client
 from tests.providers.region_setup import REF, START, a_region, a_request, instance_names, run
@@ -33,7 +33,7 @@ from tests.providers.simulated.test_region_file import (
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from providers.simulated.region import SimulatedRegion
 
 NAME = "web-000001"

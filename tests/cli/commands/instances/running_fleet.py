@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from controller.cli.inspect.open_provider import composed
+from controller.cli.handlers.open_provider import composed
 from controller.engine.setup.compose import Settings
 
 if TYPE_CHECKING:

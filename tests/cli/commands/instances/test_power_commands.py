@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.cli.change.power_operation import PowerRequest, carry_out
-from controller.cli.change.scale_set_tags import FleetAccess
-from controller.cli.inspect.load_specs import read_specs
+from controller.cli.handlers.load_specs import read_specs
+from controller.cli.handlers.power import PowerRequest, carry_out
+from controller.cli.handlers.scale_set_tags import FleetAccess
 from controller.cli.options.definitions import ProviderOptions
 from controller.cli.options.recording import RecordingOptions
-from controller.cli.terminal.exit_codes import CommandError
-from controller.cli.terminal.printer import Printer
+from controller.cli.output.exit_codes import CommandError
+from controller.cli.output.printer import Printer
 from controller.spec.values import Action
 from providers.base import PowerOperation
 from providers.middleware import Middleware

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.inspect.load_specs import read_specs
-from controller.engine.reconcile.reconciler import run_pass
+from controller.cli.handlers.load_specs import read_specs
+from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller
 from tests.cli.commands.instances.running_fleet import PATH, RunningFleet, words
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from providers.azure.documents.views import Vm, VmPage, decode
 from providers.azure.http.responses import Answer
 from providers.azure.reading import COMPUTE_API, Reader
+from providers.azure.views import Vm, VmPage, decode
 from providers.azure.writing import Writer
 from providers.errors import OutcomeUnknown, ProviderError
 from tests.harness.simulation.bugs.bug import Bug, Search

@@ -8,21 +8,20 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
-from controller.core import schedule
 from controller.core.cleanup import orphan_deletion, orphans
-from controller.core.context import pending_deletions
-from controller.core.members import unlisted
+from controller.core.context import pending_deletions, scale_set_tags
+from controller.core.lifecycle import unlisted
 from controller.core.model import serials, tags
 from controller.core.model.observed import Observed
-from controller.core.records import scale_set_tags
-from controller.core.scale import deletion_check
+from controller.core.requeue import schedule
+from controller.core.scaling import deletion_check
 from controller.engine.audit import recorded_provider, trail, trail_files
 from controller.engine.audit.hash_chain import CHAIN_START, next_record
 from controller.engine.daemon import worker
-from controller.engine.gate import lease_fence
+from controller.engine.execute import deletion, instance_requests, steps
+from controller.engine.execute.outcome import ExecutionContext, Progress
 from controller.engine.lease import held_leases, sharded_lease
-from controller.engine.reconcile import deletion, execute, instance_requests
-from controller.engine.reconcile.outcome import ExecutionContext, Progress
+from controller.engine.middleware import lease_fence
 from providers import clock_skew
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call
@@ -198,12 +197,12 @@ BUGS: Mapping[str, Bug] = {
     # The scale set and its tags.
     "serials-not-reserved": Bug(
         "serial numbers are used without being reserved in the tags of the scale set",
-        ((execute, "reserve", _reserve_nothing),),
+        ((steps, "reserve", _reserve_nothing),),
     ),
     "batch-cut-short": Bug(
         "tags of the scale set are written during a batch deletion",
         (
-            (execute, "batch_may_run", lambda *_: False),
+            (steps, "batch_may_run", lambda *_: False),
             (pending_deletions, "STUCK_AFTER", timedelta(0)),
         ),
     ),

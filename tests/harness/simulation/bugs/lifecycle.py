@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from controller.core.candidates import operations, outdated, table
+from controller.core.disruption import (
+    causes,
+    drain,
+    mark_updates,
+    marking,
+    operations,
+    outdated,
+    places,
+    replacement,
+)
+from controller.core.disruption.floor import Floor
 from controller.core.model.tags import DISRUPTIONS
-from controller.core.replace import drain, mark_updates, marking, places, replacement
-from controller.core.replace.floor import Floor
+from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, steps
-from controller.core.safety import disruption_blockers
 from tests.harness.simulation.bugs.bug import Bug, Search
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.lifecycle.settings import Event
@@ -133,7 +141,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "windows-ignored": Bug(
         "VMs are replaced while the windows are closed",
-        ((table, "_in_window", lambda _, one: one),),
+        ((causes, "_in_window", lambda _, one: one),),
         _worlds(Event.GOOD_IMAGE, having="windows"),
     ),
     "bake-time-never-ends": Bug(

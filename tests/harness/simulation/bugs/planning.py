@@ -7,16 +7,15 @@ from dataclasses import replace
 from typing import Any
 
 from controller.core import guard, plan
-from controller.core.capacity import spread
-from controller.core.members import failed_instances, naming, unlisted
+from controller.core.context import scale_set_tags
+from controller.core.lifecycle import failed_instances, naming, unlisted
 from controller.core.model import serials, snapshots
 from controller.core.model.observed import Serials
-from controller.core.protection import deletion_blockers, locks
-from controller.core.records import scale_set_tags
-from controller.core.safety import approvals, availability, limits
-from controller.core.scale import creation_room, deletion_check, scaling, victim_order
-from controller.core.scale.creation_room import CreationBatch
-from controller.core.scale.deletion_check import ConfirmedVictims
+from controller.core.placement import spread
+from controller.core.protection import approvals, deletion_blockers, limits, locks, min_serving
+from controller.core.scaling import creation_room, deletion_check, scaling, victim_order
+from controller.core.scaling.creation_room import CreationBatch
+from controller.core.scaling.deletion_check import ConfirmedVictims
 from tests.harness.simulation.bugs.bug import Bug, Patch, Search
 from tests.harness.simulation.bugs.scripts import (
     creations_hang,
@@ -36,7 +35,7 @@ _TIER = victim_order._tier
 
 NO_GUARD: Patch = (guard, "check", lambda *_: ())
 """The guard accepts every plan."""
-_NEVER_NEEDED: Patch = (availability.Availability, "blocker", lambda *_: None)
+_NEVER_NEEDED: Patch = (min_serving.Availability, "blocker", lambda *_: None)
 """No VM is kept because too few would serve without it."""
 
 

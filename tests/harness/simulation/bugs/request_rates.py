@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from controller.engine.daemon import daemon
-from controller.engine.gate import retry_after
+from controller.engine.middleware import retry_after
 from providers.errors import Forbidden
 from tests.harness.simulation.bugs.bug import Bug, Search
 from tests.harness.simulation.bugs.scripts import DENIED_SECONDS, one_fleet_is_denied, quiet_options

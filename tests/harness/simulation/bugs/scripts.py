@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Any
 from controller.sources.base import SourceErrorCode
 from controller.spec.values import DeletionMode
 from providers.base import LockLevel
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.records import PlannedFailure
-from providers.simulated.model.scenario import (
+from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import PlannedFailure
+from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
     ForeignEdit,
     ForeignInstance,
 )
-from providers.simulated.world import events
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants.convergence import reverted_spec_applied

@@ -6,9 +6,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from controller.core.members import failed_instances
-from controller.core.model import phase, snapshots
-from controller.core.safety import approvals, availability
+from controller.core.lifecycle import failed_instances
+from controller.core.model import availability as phase
+from controller.core.model import snapshots
+from controller.core.protection import approvals, min_serving
 from providers.base import PowerState
 from tests.harness.simulation.bugs.bug import Bug, Search
 from tests.harness.simulation.bugs.planning import NO_GUARD
@@ -86,7 +87,7 @@ async def switched_off_for_the_night(world: World) -> None:
 BUGS: Mapping[str, Bug] = {
     "old-pool-deleted-first": Bug(
         "the VMs of a pool are deleted before those of the pool that replaces it serve",
-        ((availability.Availability, "blocker", lambda *_: None), NO_GUARD),
+        ((min_serving.Availability, "blocker", lambda *_: None), NO_GUARD),
         _TWO_POOLS,
         pool_replaces_another,
     ),

@@ -8,13 +8,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
+from controller.core.acceptance import acceptance, claims
+from controller.core.acceptance.accepted_specs import SourceContent, SourceError
 from controller.core.cleanup import fleet_deletion
-from controller.core.desired import acceptance, claims, large_removal
-from controller.core.desired.accepted_specs import SourceContent, SourceError
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import DeleteSet
-from controller.core.safety import approvals
+from controller.core.protection import approvals, large_removal
 from controller.engine.daemon import daemon, spec_watcher
 from controller.sources.base import SourceReadError, parse_revision
 from controller.spec import compile as compiling

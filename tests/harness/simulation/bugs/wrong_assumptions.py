@@ -10,9 +10,9 @@ from controller.core.cleanup import orphans
 from controller.core.context import planning_context
 from controller.core.model import existing_set, snapshots, unavailable_offerings
 from controller.core.model.observed import Member
-from controller.engine.reconcile import protected_members
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import (
+from controller.engine.observe import protected_members
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,
@@ -31,7 +31,7 @@ from tests.harness.simulation.options import Fault
 from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.world import World
 
 _FIND_ORPHANS, _SCOPE = orphans.find_orphans, unavailable_offerings._scope

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import InstanceRequest, ProvisioningState
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from providers.base import ScaleSetRef, ScaleSetSnapshot
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
     from tests.harness.simulation.process import Process

@@ -10,7 +10,7 @@ from providers.errors import ProviderError
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
 
 _TRACE_CHARACTERS = 1500
 """Length of the reported end of a traceback."""

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from providers.base import ScaleSetRef
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth

@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.protection.locks import deletion_lock
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants.serving import approvals_work_once
 from tests.harness.simulation.options import Coordination
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.engine.reconcile.pass_report import PassReport
-    from providers.simulated.model.records import InstanceRecord
+    from controller.engine.pass_report import PassReport
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
     from tests.harness.simulation.process import Process

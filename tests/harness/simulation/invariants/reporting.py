@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.desired.accepted_specs import FreezeReason
+from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.model.availability import Phase, classify
 from controller.core.model.disruptions import Stage
-from controller.core.model.phase import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
 from controller.core.model.tags import LEAVING
-from controller.core.report.status import ConditionStatus
+from controller.core.status.status import ConditionStatus
 from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.model.steps import Plan
-    from controller.core.report.conditions import ConditionHistory
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.core.status.conditions import ConditionHistory
+    from controller.engine.pass_report import PassReport
     from providers.base import Instance
     from tests.harness.simulation.change import FleetView
     from tests.harness.simulation.ground_truth import GroundTruth

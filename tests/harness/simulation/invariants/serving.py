@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.tags import REPLACES
 from providers.base import Priority
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.options import Coordination
 
 if TYPE_CHECKING:

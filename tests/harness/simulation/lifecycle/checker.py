@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from controller.spec.values import Fleet
     from providers.base import ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.lifecycle.truth import Moment
     from tests.harness.simulation.lifecycle.world import LifecycleWorld

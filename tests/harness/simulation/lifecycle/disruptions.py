@@ -7,19 +7,19 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
-from controller.core.records.progress import State
+from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
-from providers.simulated.model.lifecycle import Phase
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
 from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from controller.core.records.marks import Mark
+    from controller.core.disruption.marks import Mark
     from controller.spec.values import Fleet, Pool
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.lifecycle.checker import LifecycleChecker
     from tests.harness.simulation.lifecycle.truth import Moment
 

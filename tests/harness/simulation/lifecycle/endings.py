@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
-from controller.core.records.progress import Pause, State
-from controller.core.report.status import ConditionStatus
+from controller.core.rollout.progress import Pause, State
+from controller.core.status.status import ConditionStatus
 from controller.spec.values import Action, OnFailure
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import TemplateOutcome
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.lifecycle.settings import Event
 from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
 
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.model.steps import Plan
-    from controller.core.records.progress import Progress
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.lifecycle.settings import Version
     from tests.harness.simulation.lifecycle.truth import Moment
     from tests.harness.simulation.lifecycle.world import LifecycleWorld

@@ -7,18 +7,18 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from controller.core.model import tags
+from controller.core.disruption import marks, power
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
 from controller.core.plan import observe_context
-from controller.core.records import marks, values, versions
-from controller.core.replace import power
-from controller.core.rollout import control
+from controller.core.rollout import control, versions
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.errors import ProviderError
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import (
+from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import (
     BadTemplate,
     CapacityLimit,
     Cure,
@@ -27,7 +27,6 @@ from providers.simulated.model.scenario import (
     RefusedChange,
     TemplateOutcome,
 )
-from providers.simulated.world import events
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.lifecycle.settings import Event
 from tests.harness.simulation.spec_repository import with_replicas
@@ -38,7 +37,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from providers.base import ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.lifecycle.settings import LifecycleSpec, Version
     from tests.harness.simulation.lifecycle.world import LifecycleWorld
 
@@ -225,7 +224,7 @@ class Events:
         region.changes += 1
 
     def _write(self, ref: ScaleSetRef, name: str, value: str) -> None:
-        self._store(ref, values.with_value(self._world.checker.tags_of(ref), name, value))
+        self._store(ref, tag_values.with_value(self._world.checker.tags_of(ref), name, value))
         self._world.record.line(self._world.now, "command", name, value)
 
     def _context(self, ref: ScaleSetRef) -> PlanningContext:

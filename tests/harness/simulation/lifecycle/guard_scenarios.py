@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from controller.core.model.reasons import Prevented
 from providers.errors import Forbidden
-from providers.simulated.model.records import Resource
-from providers.simulated.model.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.records import Resource
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.harness.simulation.bugs.scripts import quiet_options
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.lifecycle.settings import Event, Hooks, Lifecycle

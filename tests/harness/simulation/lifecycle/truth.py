@@ -6,26 +6,25 @@ import base64
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.model import tags
+from controller.core.disruption.marks import parse_marks
+from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
-from controller.core.records import values
-from controller.core.records.marks import parse_marks
-from controller.core.records.progress import key_of_pool, parse_progress
+from controller.core.rollout.progress import key_of_pool, parse_progress
 from providers.base import Health
-from providers.simulated.model.capacity import zone_is_down
-from providers.simulated.model.lifecycle import Phase
 from providers.simulated.world import health
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariant_checks import InvariantChecker
 from tests.harness.simulation.lifecycle.settings import Version
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from controller.core.records.marks import Mark
-    from controller.core.records.progress import Progress
+    from controller.core.disruption.marks import Mark
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Action, Fleet, Pool, Share
     from providers.base import ScaleSetRef
-    from providers.simulated.model.records import InstanceRecord
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.lifecycle.world import LifecycleWorld
 
 _UP = frozenset({Phase.RUNNING, Phase.DEGRADED})
@@ -96,13 +95,13 @@ class LifecycleTruth(InvariantChecker):
 
     def marks_of(self, ref: ScaleSetRef, of: Mapping[str, str] | None = None) -> dict[str, Mark]:
         """Return the marks of existing VMs by name: those on the scale set, or those in the tags ``of``."""
-        text = values.joined(self.tags_of(ref) if of is None else of, tags.LEAVING)
+        text = tag_values.joined(self.tags_of(ref) if of is None else of, tags.LEAVING)
         names = {str(serial_of(one.name)): one.name for one in self.members(ref)} if text else {}
         return {names[one.key]: one for one in parse_marks(text) if one.key in names}
 
     def progress_of(self, ref: ScaleSetRef) -> dict[str, Progress]:
         """Return the rollouts on a scale set."""
-        return parse_progress(values.joined(self.tags_of(ref), tags.ROLLOUT))
+        return parse_progress(tag_values.joined(self.tags_of(ref), tags.ROLLOUT))
 
     def tags_wiped(self, ref: ScaleSetRef) -> None:
         """A scale set has lost its tags: with them the highest serial number, and who has stopped a VM."""

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
-from controller.core.records import versions
-from controller.core.records.progress import State, word
-from controller.core.records.versions import find_version
-from controller.core.schedule import next_pass
+from controller.core.requeue.schedule import next_pass
+from controller.core.rollout import versions
+from controller.core.rollout.progress import State, word
+from controller.core.rollout.versions import find_version
 from controller.engine.daemon import health_monitor, worker
-from controller.engine.services.interfaces import Services
-from controller.engine.services.template_stores import MemoryTemplateStore
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.services import Services
 from providers.base import Health
-from providers.simulated.model.lifecycle import Phase
-from providers.simulated.model.scenario import TemplateOutcome
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation import repairs
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
 from tests.harness.simulation.event_loop import pass_time
@@ -37,9 +37,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from controller.core.model.steps import Plan
-    from controller.core.schedule import NextPass, PassSummary, Resync
+    from controller.core.requeue.schedule import NextPass, PassSummary, Resync
     from controller.engine.daemon.state_store import FleetState
-    from controller.engine.reconcile.pass_report import PassReport
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, PoolVersion
     from providers.base import ScaleSetRef
     from tests.harness.simulation.options import Options

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from providers.emulator.deployments.functions.relaxed_json import parse_relaxed
+from providers.arm_templates.relaxed_json import parse_relaxed
 from tests.harness.fakes.arm_clients import a_client_with_scale_set
 from tests.harness.source_files import ROOT
 from tests.providers.emulator.deployments.stories import a_group, a_module, send

@@ -8,14 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from providers.emulator.deployments.functions.relaxed_json import parse_relaxed
-from providers.emulator.deployments.functions.scope import Budget
-from providers.emulator.deployments.template_functions import (
-    FUNCTION_NAMES,
-    UNKNOWN,
-    Scope,
-    evaluate,
-)
+from providers.arm_templates.evaluation import FUNCTION_NAMES, UNKNOWN, Scope, evaluate
+from providers.arm_templates.relaxed_json import parse_relaxed
+from providers.arm_templates.scope import Budget
 from providers.emulator.http.errors import ArmError
 
 pytestmark = pytest.mark.slow(seconds=0.1)

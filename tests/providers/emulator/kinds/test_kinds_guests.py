@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from providers.simulated.model.scenario import CommandOutput
+from providers.simulated.world.scenario import CommandOutput
 from tests.harness.fakes.arm_clients import COMPUTE, RESOURCE_GROUP, VM, VMS
 from tests.providers.emulator.kinds.owner import Owner
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from providers.emulator.images.marketplace import IMAGES
+from providers.emulator.compute.marketplace import IMAGES
 from providers.emulator.services import make_emulator
 from providers.simulated.region_file import decode, encode
 from tests.harness.fakes.arm_clients import COMPUTE, IMAGE, SUBSCRIPTION_ID, VM, VMS, Client, a_vm

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from providers.simulated.model.scenario import MetricValue
+from providers.simulated.world.scenario import MetricValue
 from tests.harness.fakes.arm_clients import (
     IMAGE,
     RESOURCE_GROUP,

@@ -1,1 +1,0 @@
-"""Commands that edit specs: diff, apply, pause, resume and approve."""

@@ -1,1 +1,0 @@
-"""Commands that change fleets: reconcile, run, leases, saved plans."""

@@ -1,1 +1,0 @@
-"""Options and help of the commands that edit specs, and of ``top``."""

@@ -1,1 +1,0 @@
-"""Commands that act on single instances of a fleet."""

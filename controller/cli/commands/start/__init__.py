@@ -1,1 +1,0 @@
-"""Options and help of ``init``, ``import``, ``export`` and ``man``."""

@@ -1,0 +1,1 @@
+"""The config file: defaults for options, hooks, metrics, receivers, waves and budgets."""

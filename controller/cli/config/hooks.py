@@ -1,0 +1,137 @@
+"""The section ``hooks`` of the config file. Errors never quote a URL or an argument, which may be secret."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Annotated
+
+import click
+
+from controller.cli.config.fields import (
+    NAME,
+    Command,
+    ConfigModel,
+    PrivateUrl,
+    Text,
+    Timeout,
+    Variable,
+    Variables,
+    between,
+    validate,
+)
+from controller.engine.hooks.hook_definition import MAX_SECONDS, HookDefinition
+from controller.spec.error_codes import Code
+from controller.spec.yaml.nodes import MappingNode, Node, is_null
+from controller.spec.yaml.source import Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from pathlib import Path
+
+    from controller.engine.metric_sources.definition import MetricDefinition
+    from controller.engine.notifications.receiver import Receiver
+    from controller.spec.diagnostic import Span
+
+KEY = "hooks"
+MAX_QUIET_SECONDS = 3600
+
+_SECTION = re.compile(r"[\"']?(?:hooks?|metrics?|notify|notifications?)[\"']?\s*:")
+_URL_KEY = re.compile(r"\b(?:url|prometheus)[\"']?\s*:")
+_URL = re.compile(r"(\b(?:url|prometheus)[\"']?\s*+:\s*+[\"']?+(?:\w++://)?+|://)([^\s\"']+)")
+_EXCLUSIVE = (
+    ("url", "command"),
+    ("passEnv", "url"),
+    ("tokenFile", "command"),
+    ("tokenEnv", "command"),
+    ("caFile", "command"),
+    ("tokenEnv", "tokenFile"),
+)
+
+
+class _Hook(ConfigModel):
+    """Its fields have the names of those of ``HookDefinition``."""
+
+    command: Command = ()
+    url: PrivateUrl = ""
+    timeout_seconds: Timeout = MAX_SECONDS
+    quiet_seconds: Annotated[int, between(0, MAX_QUIET_SECONDS)] = 0
+    pass_env: Variables = ()
+    token_file: Text = ""
+    token_env: Variable = ""
+    ca_file: Text = ""
+
+
+def configured_hooks() -> Mapping[str, HookDefinition]:
+    """Return the hooks of the config file that the running command has read."""
+    context = click.get_current_context(silent=True)
+    config = context.meta.get("evenkeel.config") if context else None
+    return {} if config is None else dict(config.hooks)
+
+
+def configured_metrics() -> Mapping[str, MetricDefinition] | None:
+    """Return the metrics of the config file that the running command has read; None without such a section."""
+    context = click.get_current_context(silent=True)
+    config = context.meta.get("evenkeel.config") if context else None
+    return None if config is None else config.metrics
+
+
+def configured_receivers() -> Mapping[str, Receiver]:
+    """Return the receivers of the config file that the running command has read."""
+    context = click.get_current_context(silent=True)
+    config = context.meta.get("evenkeel.config") if context else None
+    return {} if config is None else dict(config.receivers)
+
+
+def read_hooks(node: Node, directory: Path) -> tuple[dict[str, HookDefinition], list[Problem]]:
+    """Return the valid hooks of the section, and the errors of the others. ``directory`` is that of the file."""
+    if not isinstance(node, MappingNode):
+        words = "`hooks` needs a mapping from names to hooks"
+        return {}, [] if is_null(node) else [Problem(Code.WRONG_TYPE, words, node.span)]
+    hooks: dict[str, HookDefinition] = {}
+    problems: list[Problem] = []
+    for name, table in node.entries.items():
+        hook, found = _hook(name, table, node.keys[name])
+        problems += found
+        if hook and not found:
+            hooks[name] = HookDefinition(directory=directory, **hook.model_dump())
+    return hooks, problems
+
+
+def without_urls(lines: Sequence[str]) -> list[str]:
+    """Mask the URLs of hooks and metrics in the lines that errors show, also if the file is not valid YAML."""
+    masked, is_inside = [], False
+    for line in lines:
+        if line[:1] not in {"", " ", "\t", "#"}:
+            is_inside = _SECTION.match(line) is not None
+        is_secret = is_inside or _URL_KEY.search(line)
+        masked.append(_URL.sub(_masked, line) if is_secret else line)
+    return masked
+
+
+def _masked(found: re.Match[str]) -> str:
+    """Keep the length, so that positions remain right."""
+    return found[1] + "*" * len(found[2])
+
+
+def _hook(name: str, table: Node, span: Span) -> tuple[_Hook | None, list[Problem]]:
+    if not NAME.fullmatch(name):
+        words = "the name of a hook must have 1 to 63 letters, digits, `-` or `_`"
+        return None, [Problem(Code.HOOK, words, span)]
+    needs = f"hook `{name}` needs `command` or `url`"
+    if not isinstance(table, MappingNode):
+        example = f"write `{name}: {{command: [/path/to/program]}}`"
+        return None, [Problem(Code.WRONG_TYPE, needs, span, help=example)]
+    allowed = f"a hook has {', '.join(_Hook.allowed_keys())}"
+    hook = validate(_Hook, table, f"of hook `{name}`", allowed)
+    problems = [*_conflicts(table), *hook.problems]
+    if not problems and not {"command", "url"} & table.keys.keys():
+        problems.append(Problem(Code.MISSING_FIELD, needs, span))
+    return hook.model, problems
+
+
+def _conflicts(table: MappingNode) -> list[Problem]:
+    return [
+        Problem(Code.FIELDS_EXCLUDE, f"`{key}` cannot be combined with `{other}`", table.keys[key])
+        for key, other in _EXCLUSIVE
+        if key in table.keys and other in table.keys
+    ]

@@ -1,1 +1,0 @@
-"""The price file of commands, and the cost of simulations."""

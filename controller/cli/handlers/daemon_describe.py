@@ -1,0 +1,62 @@
+"""``describe``, ``explain`` and ``rollout status`` with ``--server``: the daemon renders the text for the width of this terminal."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+from controller.cli.handlers.daemon_client import Server
+from controller.cli.output.exit_codes import CommandError, Exit
+from controller.cli.output.screen import legible
+
+if TYPE_CHECKING:
+    from controller.cli.output.printer import Printer
+
+
+def describe_at(url: str, name: str, printer: Printer) -> int:
+    """Print the daemon's description of a fleet. Raises ``CommandError``."""
+    path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/describe"
+    printer.data(legible(Server(url).text(path, width=str(printer.out.table_width), server=url)))
+    return Exit.DONE
+
+
+def rollout_at(url: str, name: str, printer: Printer) -> int:
+    """Print the daemon's status of a fleet's rollouts. Raises ``CommandError``."""
+    path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/rollout"
+    if printer.output == "text":
+        width = str(printer.out.table_width)
+        printer.data(legible(Server(url).text(path, form="text", width=width)))
+    else:
+        printer.document(Server(url).document(path))
+    return Exit.DONE
+
+
+def explain_at(url: str, subject: str, printer: Printer) -> int:
+    """Print the daemon's explanation of a fleet or an instance. Raises ``CommandError``.
+
+    ``subject`` is ``FLEET`` or ``FLEET/INSTANCE``. A fleet can be called ``GROUP/NAME``.
+    """
+    fleet, _, instance = subject.rpartition("/")
+    if not fleet:
+        return _explain(url, subject, "", printer)
+    try:
+        return _explain(url, fleet, instance, printer)
+    except CommandError as error:
+        if error.code is not Exit.ERROR:
+            raise
+        try:
+            return _explain(url, subject, "", printer)
+        except CommandError:
+            raise error from None
+
+
+def _explain(url: str, name: str, instance: str, printer: Printer) -> int:
+    path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/explain"
+    query = {"instance": instance} if instance else {}
+    server = Server(url)
+    if printer.output == "text":
+        width = str(printer.out.table_width)
+        printer.data(legible(server.text(path, form="text", width=width, **query)))
+    else:
+        printer.document(server.document(path, **query))
+    return Exit.DONE

@@ -1,0 +1,151 @@
+"""Fetches fleets, instances or events for ``get`` and ``wait``, from the provider or from a daemon."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.daemon_client import Server, known_fleets, objects
+from controller.cli.handlers.observe_fleets import observe_fleets
+from controller.cli.output.exit_codes import CommandError, Exit
+from controller.cli.output.list_items import items_of
+from controller.core.acceptance.selector import Selector
+from controller.engine.system.clock import WallClock
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from pathlib import Path
+
+    from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.output.get_tables import Item
+    from controller.cli.output.printer import Printer
+
+_MAX_FILTER_LENGTH = 2000
+
+
+@dataclass(frozen=True, slots=True)
+class ViewRequest:
+    """What to fetch. ``server`` None: from the provider. Empty ``names``: all fleets. Empty ``types``: all events."""
+
+    kind: str
+    names: tuple[str, ...]
+    paths: tuple[str, ...]
+    source: ProviderOptions
+    server: str | None = None
+    selector: Selector = field(default_factory=Selector)
+    types: frozenset[str] = frozenset()
+    trail: Path | None = None
+    ports: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ViewResult:
+    """The fetched items. ``now`` is the time of the observation, ``code`` the exit code."""
+
+    items: tuple[Item, ...]
+    now: datetime
+    code: Exit = Exit.DONE
+
+
+def fetch_items(request: ViewRequest, printer: Printer) -> ViewResult:
+    """Fetch once. Raises ``CommandError``."""
+    if request.server is None:
+        result = _from_provider(request, printer)
+    else:
+        result = _from_daemon(request, request.server)
+    if not request.types:
+        return result
+    return replace(
+        result, items=tuple(one for one in result.items if one.get("type") in request.types)
+    )
+
+
+def _from_provider(request: ViewRequest, printer: Printer) -> ViewResult:
+    selector = request.selector if request.selector.terms else None
+    result = observe_fleets(
+        request.paths,
+        request.source,
+        printer,
+        names=request.names,
+        selector=selector,
+        trail=request.trail,
+        ports=request.ports,
+    )
+    items = items_of(request.kind, result.fleet_views, result.unseen)
+    for item in items if result.ports else ():
+        if ports := result.ports.get(str(item["fleet"]), {}).get(str(item["name"])):
+            item["ports"] = [
+                {"rule": one.rule, "address": one.address or None, "port": one.port}
+                for one in ports
+            ]
+    return ViewResult(tuple(items), result.now, result.code)
+
+
+def _from_daemon(request: ViewRequest, url: str) -> ViewResult:
+    pages = list(fetch_pages(request, url))
+    return ViewResult(tuple(item for page in pages for item in page.items), pages[0].now)
+
+
+def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
+    """Fetch from a daemon, and yield each page when it arrives. Raises ``CommandError``."""
+    server, filters, names = Server(url), _filters(request), None
+    if request.kind == "fleets" or request.names or request.selector.terms:
+        found = server.listing("fleets", **filters)
+        known = {form for one in objects(found["items"]) for form in _forms(one)}
+        if not known.issuperset(request.names):
+            # The error names all fleets.
+            found = server.listing("fleets")
+        selected = _selected(objects(found["items"]), request)
+        if request.kind == "fleets":
+            yield ViewResult(tuple(selected), _time(found.get("at")))
+            return
+        # Events from before another fleet got the same name have it without the group.
+        names = {name for one in selected for name in (one.get("label"), one.get("name"))}
+    for page in server.pages(request.kind, **(filters if request.kind == "instances" else {})):
+        items = [
+            one for one in objects(page["items"]) if names is None or one.get("fleet") in names
+        ]
+        yield ViewResult(tuple(items), _time(page.get("at")))
+
+
+def _filters(request: ViewRequest) -> dict[str, str | Sequence[str]]:
+    """Return the parameters with which the daemon leaves out other fleets; none if they do not fit into an address."""
+    texts = request.names or (str(request.selector),)
+    if not 0 < len("&fleet=".join(texts)) <= _MAX_FILTER_LENGTH or not "".join(texts).isascii():
+        return {}
+    return {"fleet" if request.names else "labelSelector": texts}
+
+
+def _selected(fleets: Sequence[Item], request: ViewRequest) -> list[Item]:
+    """Return the requested fleets. Raises ``CommandError`` for one that the daemon does not know."""
+    known = [_forms(one) for one in fleets]
+    for name in request.names:
+        if not any(name in names for names in known):
+            raise CommandError(f"the daemon has no fleet {name}", hint=known_fleets(fleets))
+    return [
+        one
+        for one, names in zip(fleets, known, strict=True)
+        if (not request.names or not names.isdisjoint(request.names))
+        and request.selector.matches(_labels(one))
+    ]
+
+
+def _forms(fleet: Item) -> set[str]:
+    """Return how a fleet can be called: ``NAME``, ``GROUP/NAME``, or its scale set's id, which can be its label."""
+    name, scale_set = str(fleet.get("name")), str(fleet.get("scaleSet", ""))
+    group = scale_set.partition("/resourcegroups/")[2].partition("/")[0]
+    return {name, f"{group}/{name}", scale_set, str(fleet.get("label", name))}
+
+
+def _labels(fleet: Item) -> dict[str, str]:
+    found = fleet.get("labels")
+    return {key: str(value) for key, value in found.items()} if isinstance(found, dict) else {}
+
+
+def _time(text: object) -> datetime:
+    """Return the daemon's time. With a simulated region it can differ much from the time here."""
+    try:
+        return datetime.fromisoformat(str(text))
+    except ValueError:
+        return WallClock().now

@@ -1,0 +1,161 @@
+"""Describes scale sets as specs, and prints or saves them. Nothing is written before all have been read."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.azure_reader import need_azure, read_azure
+from controller.cli.handlers.import_request import inventories_of_file
+from controller.cli.handlers.new_files import write_new_specs
+from controller.cli.output.exit_codes import CommandError, Exit
+from controller.cli.output.printer import write
+from controller.cli.output.suggested_command import suggested_command
+from controller.core.model.phrases import counted, some
+from controller.importing.adoption_check import checked
+from controller.importing.commented_yaml import visible
+from controller.importing.fleet_spec import describe, fleet_name, managing_fleet
+from controller.importing.inventory import CannotImportError, UnsuitableError
+from controller.importing.valid_spec import finish
+from controller.spec.compile import compile_specs
+from controller.spec.yaml.source import SourceFile
+from providers.base import ScaleSetRef
+
+if TYPE_CHECKING:
+    from controller.cli.handlers.import_request import ImportRequest, Target
+    from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.output.printer import Printer
+    from controller.importing.inventory import Inventory
+    from controller.importing.reading import Reader
+    from controller.importing.valid_spec import Draft, ImportedSpec
+
+
+def import_sets(request: ImportRequest, source: ProviderOptions, printer: Printer) -> int:
+    """Run ``import``. Raises ``CommandError``."""
+    run = _Import(request, request.target(), printer)
+    try:
+        if request.file and source.provider != "azure":
+            run.from_file()
+        else:
+            need_azure(source, "import")
+            printer.message(f"evenkeel: {source.sentence}")
+            read_azure(source, run.from_azure)
+    except CannotImportError as error:
+        raise CommandError(visible(str(error)), hint=visible(error.hint)) from error
+    if not run.specs:
+        raise CommandError("there is no scale set to import; nothing was written")
+    if request.output_dir is None:
+        _print(run.specs)
+    else:
+        files = {Path(request.output_dir, f"{one.fleet.name}.yaml"): one.text for one in run.specs}
+        write_new_specs(request.output_dir, files, "move it away, or choose another --output-dir")
+    _report(run.specs, request.output_dir, printer, is_read=source.provider == "azure")
+    return Exit.DONE
+
+
+@dataclass(slots=True)
+class _Import:
+    request: ImportRequest
+    target: Target
+    printer: Printer
+    specs: list[ImportedSpec] = field(default_factory=list)
+
+    def from_file(self) -> None:
+        for inventory in inventories_of_file(self.request, self.target):
+            try:
+                self.specs.append(finish(self._draft(inventory)))
+            except UnsuitableError as error:
+                self._skip(error)
+
+    async def from_azure(self, reader: Reader) -> None:
+        for ref, in_file in (await self._sets(reader)).items():
+            try:
+                found = await reader.inventory(ref, check_capacity=not self.request.ignore_capacity)
+                if in_file is not None:
+                    warnings = (*in_file.warnings, *found.warnings)
+                    found = replace(found, warnings=warnings, secrets=in_file.secrets)
+                draft = self._draft(found)
+                self.specs.append(await checked(draft, reader.provider, reader.clock))
+            except UnsuitableError as error:
+                self._skip(error)
+
+    async def _sets(self, reader: Reader) -> dict[ScaleSetRef, Inventory | None]:
+        """Return the scale sets to read, with what a file says about them."""
+        target = self.target
+        if not target.subscription and not self.request.from_terraform:
+            target = replace(target, subscription=await _only_subscription(reader))
+        if self.request.file:
+            return {one.ref: one for one in inventories_of_file(self.request, target)}
+        if target.name:
+            return {ScaleSetRef(target.subscription, target.group, target.name, ""): None}
+        found = await reader.scale_sets(target.subscription, target.group)
+        if not found:
+            raise CannotImportError(
+                f"the resource group {target.group} has no scale set, or does not exist",
+                f"check its name, and that the subscription is {target.subscription}",
+            )
+        return dict.fromkeys(found)
+
+    def _draft(self, inventory: Inventory) -> Draft:
+        if not self.target.name and (fleet := managing_fleet(inventory)):
+            raise UnsuitableError(
+                f"the fleet {fleet} manages the scale set {inventory.ref.name} already"
+            )
+        name = first = self.request.name or fleet_name(inventory)
+        taken, count = {one.fleet.name for one in self.specs}, 1
+        while name in taken:
+            count += 1
+            name = f"{first[:31]}-{count}"
+        return describe(inventory, name)
+
+    def _skip(self, error: UnsuitableError) -> None:
+        """One of several scale sets is skipped. If it was asked for by name, that is an error."""
+        if self.target.name:
+            raise error
+        self.printer.message(self.printer.err.wrap(visible(f"skipped: {error}"), "  ", first=""))
+
+
+async def _only_subscription(reader: Reader) -> str:
+    found = await reader.subscriptions()
+    if len(found) != 1:
+        raise CommandError(
+            f"the identity can use {counted(len(found), 'subscription')}"
+            + (f": {some(found)}" if found else ""),
+            hint="choose one with --subscription or AZURE_SUBSCRIPTION_ID",
+            code=Exit.USAGE,
+        )
+    return found[0]
+
+
+def _print(specs: list[ImportedSpec]) -> None:
+    text = "---\n".join(one.text for one in specs)
+    errors = compile_specs([SourceFile("specs.yaml", text.encode())]).errors if specs[1:] else ()
+    if errors:
+        raise CommandError(
+            f"the specs do not fit into one file: {errors[0].message}", hint="add --output-dir DIR"
+        )
+    # Secrets were left out. Masking more would change what the spec says.
+    write(text.rstrip("\n"))
+
+
+def _report(
+    specs: list[ImportedSpec], folder: str | None, printer: Printer, *, is_read: bool
+) -> None:
+    for one in specs:
+        fleet = one.fleet
+        place = "" if folder is None else f", in {Path(folder, f'{fleet.name}.yaml')}"
+        printer.message(f"{fleet.name}: {counted(len(fleet.adopt), 'VM')} to adopt{place}")
+        for warning in one.warnings:
+            printer.message(_wrapped(visible(warning), printer))
+    more = ("--dry-run",) if is_read else ("--provider", "azure", "--dry-run")
+    command = suggested_command("reconcile", folder or "FILE", options=more)
+    printer.message(f"\nNothing was changed. Read the comments, then show the plan:\n  {command}")
+
+
+def _wrapped(warning: str, printer: Printer) -> str:
+    """Wrap a warning. A command at its end gets a line of its own, so that it can be copied."""
+    words, _, command = warning.rpartition(": `")
+    if not (words and command.startswith("az ") and command.endswith("`")):
+        return printer.err.wrap(warning, "    ", first="  warning: ")
+    return f"{printer.err.wrap(f'{words}:', '    ', first='  warning: ')}\n      {command[:-1]}"

@@ -1,0 +1,125 @@
+"""Checks and sentences that the commands for single VMs share."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.cli.output.exit_codes import CommandError
+from controller.core.disruption import marks, places
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Reason
+from controller.core.model.tags import LEAVING
+from controller.core.rollout import advance
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.cli.output.printer import Printer
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+    from controller.spec.values import Action
+    from providers.base import Document
+
+WHO_ACTS = "The daemon starts within a minute. Without a daemon, run evenkeel reconcile with --until-converged."
+
+_SPARE = 48
+"""Characters of the tag that requests leave free. A mark grows when its turn comes, and repairs need marks, too."""
+
+
+def find_member(
+    context: PlanningContext,
+    name: str,
+    *,
+    must_stay: bool = True,
+    may_be_warm: bool = False,
+    may_be_quarantined: bool = False,
+) -> Member:
+    """Return a managed VM by its name. Raises ``CommandError``; with ``must_stay`` also if it is being deleted."""
+    title = context.fleet.title
+    found = next(
+        (one for one in context.observed.members if one.name.lower() == name.lower()), None
+    )
+    if found is None:
+        raise CommandError(f"fleet {title} has no instance {name}")
+    if not found.owned:
+        raise CommandError(
+            f"{name} is in the scale set of fleet {title}, but is not managed by it",
+            hint=f"to manage it, add it to spec.adopt of {title}",
+        )
+    if found in context.observed.warm and not may_be_warm:
+        raise CommandError(
+            f"{found.name} is in the warm pool of fleet {title}, so only a scale-out starts it",
+            hint=f"to add an instance: evenkeel scale {title} --min {context.fleet.replicas + 1} --for 1h",
+        )
+    if found in context.observed.quarantined and not (may_be_warm or may_be_quarantined):
+        raise CommandError(
+            f"{found.name} is in quarantine",
+            hint=f"to put it back into service: evenkeel quarantine {title}/{found.name} --cancel",
+        )
+    if must_stay and classify(found.instance, context.now) is Phase.DELETING:
+        raise CommandError(f"{found.name} is being deleted")
+    return found
+
+
+def has_room(context: PlanningContext, wanted: Sequence[Mark]) -> bool:
+    """Whether the tag has room for these marks, also when the work on their VMs advances."""
+    members = {marks.key_of(one): one for one in context.observed.owned}
+
+    def length(mark: Mark) -> int:
+        grows = mark.key in members and mark.reason is not None and not mark.waits
+        return max(
+            len(mark.text) + 1,
+            places.full_length(context, members[mark.key], mark.action) if grows else 0,
+        )
+
+    before = sum(map(length, marks.read_marks(context.observed)))
+    return sum(map(length, wanted)) <= max(before, places.tag_room(context) - _SPARE)
+
+
+def marks_value(context: PlanningContext, wanted: Sequence[Mark]) -> dict[str, str]:
+    """Return the tag with these marks. Raises ``CommandError`` if it has no room for them."""
+    if not has_room(context, wanted):
+        raise CommandError(
+            f"too many instances of {context.fleet.title} have requests: the tag {LEAVING} is full",
+            hint="wait until some are carried out, or withdraw some with --cancel",
+        )
+    return {LEAVING: marks.format_marks(wanted)}
+
+
+def with_mark(context: PlanningContext, member: Member, mark: Mark | None) -> dict[str, str]:
+    """Return the tag with another mark in place of that of a VM, or without it."""
+    key = marks.key_of(member)
+    found = (mark if one.key == key else one for one in marks.read_marks(context.observed))
+    return {LEAVING: marks.format_marks(filter(None, found))}
+
+
+def overridden(context: PlanningContext, member: Member, action: Action) -> Iterator[str]:
+    """Say which request for a VM is lost by a new one: each VM has one mark."""
+    mark = context.marks.get(member.name)
+    if (
+        mark is None
+        or mark.action is action
+        or mark.acted_at
+        or (mark.drained_at and mark.is_by_person and not mark.waits)
+    ):
+        return
+    if mark.reason in {Reason.ASKED, Reason.OPERATION}:
+        yield f"This takes the place of the earlier request for {member.name} ({mark.action})."
+
+
+def next_pass(context: PlanningContext) -> str:
+    """Say when a recorded request is carried out."""
+    if advance.is_stopped(context):
+        return f"Nothing happens while the spec of {context.fleet.title} suspends or removes the fleet."
+    return WHO_ACTS
+
+
+def print_outcome(
+    printer: Printer, headline: str, notes: Sequence[str], document: Document
+) -> None:
+    """Print what a command has done, as text or as a document."""
+    if printer.output == "text":
+        printer.data("\n".join(printer.out.wrap(line) for line in (headline, *notes)))
+    else:
+        printer.document({**document, "notes": list(notes)})

@@ -1,0 +1,181 @@
+"""Observes fleets once, for commands that change nothing: reads specs and makes a dry-run pass over each fleet."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.load_specs import load_specs, select_fleets
+from controller.cli.handlers.open_provider import open_provider
+from controller.cli.handlers.pass_results import error_lines, exit_code
+from controller.core.status.conditions import PassFacts, StopCause, conditions_after
+from controller.engine.audit.reports import with_stored
+from controller.engine.daemon.pass_facts import facts_of
+from controller.engine.observe.nat_ports import read_ports
+from controller.engine.reconciler import reconcile_once
+from controller.formats.views.fleet_view import NOT_SEEN, FleetView, UnseenFleet
+from controller.formats.views.observed_fleet import ObservedFleet
+from providers.errors import ProviderError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from datetime import datetime
+    from pathlib import Path
+
+    from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.output.exit_codes import Exit
+    from controller.cli.output.printer import Printer
+    from controller.core.acceptance.selector import Selector
+    from controller.engine.pass_report import PassReport
+    from controller.engine.setup.compose import Composition
+    from controller.spec.compile import BrokenSpec
+    from controller.spec.values import Fleet
+    from providers.companions import NatPort
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedFleets:
+    """The result of observing several fleets. ``unseen`` are those that could not be observed.
+
+    ``ports`` has the NAT ports by fleet and VM, if they were asked for.
+    """
+
+    fleet_views: tuple[FleetView, ...]
+    unseen: tuple[UnseenFleet, ...]
+    now: datetime
+    code: Exit
+    ports: Mapping[str, Mapping[str, Sequence[NatPort]]] = field(default_factory=dict)
+
+
+def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
+    paths: Sequence[str],
+    source: ProviderOptions,
+    printer: Printer,
+    *,
+    names: Sequence[str] = (),
+    of_instances: bool = False,
+    selector: Selector | None = None,
+    trail: Path | None = None,
+    ports: bool = False,
+) -> ObservedFleets:
+    """Read specs, observe their fleets once, and report errors on stderr.
+
+    ``selector`` selects fleets by label. It leaves out invalid specs, because their labels cannot be trusted.
+    ``of_instances``: a name can be followed by that of an instance. ``trail`` adds what was recorded with that audit trail.
+    """
+    prepared = prepare(
+        paths, source, printer, names=names, of_instances=of_instances, selector=selector
+    )
+    with open_provider(source, read_only=True, fleets=prepared.fleets) as composition:
+        result, reports = composition.run(observe_prepared(prepared, composition))
+        if ports:
+            result = composition.run(_with_ports(result, composition, printer))
+    print_errors(reports, printer)
+    if trail is None:
+        return result
+    found = with_stored(prepared.fleets, reports, trail, simulated=source.provider != "azure")
+    return replace(result, fleet_views=tuple(fleet_views_of(prepared.fleets, found)))
+
+
+@dataclass(frozen=True, slots=True)
+class Prepared:
+    """The fleets to observe, and the invalid specs to report. ``faulty``: the exit code must be that of an error."""
+
+    fleets: tuple[Fleet, ...]
+    broken: tuple[BrokenSpec, ...]
+    faulty: bool
+
+
+def prepare(
+    paths: Sequence[str],
+    source: ProviderOptions,
+    printer: Printer,
+    *,
+    names: Sequence[str] = (),
+    of_instances: bool = False,
+    selector: Selector | None = None,
+) -> Prepared:
+    """Read specs and select fleets; errors in specs are reported on stderr. Raises ``CommandError``."""
+    printer.message(f"evenkeel: {source.sentence}")
+    specs = load_specs(paths, printer)
+    fleets = select_fleets(specs, names, of_instances=of_instances)
+    if selector is not None:
+        fleets = tuple(fleet for fleet in fleets if selector.matches(fleet.labels))
+    # For a fleet selected by name, errors in other specs do not matter.
+    return Prepared(
+        fleets, () if names or selector else specs.broken, specs.has_errors and not names
+    )
+
+
+async def observe_prepared(
+    prepared: Prepared, composition: Composition
+) -> tuple[ObservedFleets, tuple[PassReport, ...]]:
+    """Make one dry-run pass over each fleet."""
+    fleets = prepared.fleets
+    reports = await reconcile_once(
+        fleets, composition.provider, composition.clock, dry_run=True, services=composition.services
+    )
+    now = composition.clock.now
+    result = ObservedFleets(
+        fleet_views=tuple(fleet_views_of(fleets, reports)),
+        unseen=(*broken_fleets(prepared.broken, now), *_unseen(fleets, reports, now)),
+        now=now,
+        code=exit_code(reports, broken=prepared.faulty, detailed=False),
+    )
+    return result, reports
+
+
+async def _with_ports(
+    result: ObservedFleets, composition: Composition, printer: Printer
+) -> ObservedFleets:
+    found = {}
+    for view in result.fleet_views:
+        fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
+        try:
+            found[fleet.title] = await read_ports(fleet, composition.provider, observed)
+        except ProviderError as error:
+            printer.message(
+                f"evenkeel: warning: the NAT ports of {fleet.title} cannot be read: {error}"
+            )
+    return replace(result, ports=found)
+
+
+def fleet_views_of(fleets: Sequence[Fleet], reports: Sequence[PassReport]) -> Iterator[FleetView]:
+    """Return a view of each fleet that was observed."""
+    for fleet, report in zip(fleets, reports, strict=True):
+        if report.observed and report.plan and report.status:
+            observed = ObservedFleet(fleet, report.observed)
+            yield FleetView(
+                observed,
+                report.plan,
+                report.status,
+                deletions=report.deletions,
+                decisions=report.decisions,
+            )
+
+
+def broken_fleets(broken: Sequence[BrokenSpec], now: datetime) -> Iterator[UnseenFleet]:
+    """Return the fleets whose specs are invalid, with their conditions."""
+    for one in broken:
+        location = f"{one.file}:{one.line}"
+        stop = StopCause("SpecBroken", f"its spec is invalid ({location})")
+        history = conditions_after(None, PassFacts(spec_version=location, freeze=stop), now)
+        yield UnseenFleet(one.name or location, "SpecBroken", history.conditions)
+
+
+def _unseen(
+    fleets: Sequence[Fleet], reports: Sequence[PassReport], now: datetime
+) -> Iterator[UnseenFleet]:
+    for fleet, report in zip(fleets, reports, strict=True):
+        if report.plan is None:
+            history = conditions_after(None, facts_of(report, fleet.spec_digest), now)
+            yield UnseenFleet(report.fleet, NOT_SEEN, history.conditions)
+
+
+def print_errors(reports: Sequence[PassReport], printer: Printer) -> None:
+    """Report the errors of each fleet on stderr."""
+    for report in reports:
+        lines = list(error_lines(report))
+        for number, line in enumerate(lines):
+            first = "    " if number else f"evenkeel: {report.fleet}: "
+            printer.message(printer.err.wrap(line, "    ", first=first))

@@ -1,0 +1,328 @@
+"""The commands ``start``, ``stop``, ``deallocate``, ``restart``, ``redeploy``, ``reimage`` and ``drain``, each for one VM.
+
+The mark of the VM is written before the request is sent. So a daemon, or a second command, counts the VM as out of service
+before Azure shows that.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers import instance_checks
+from controller.cli.handlers.fleet_context import context_of
+from controller.cli.handlers.instance_checks import find_member, marks_value, with_mark
+from controller.cli.handlers.load_specs import select_one
+from controller.cli.handlers.scale_set_tags import (
+    CommandOptions,
+    NotWrittenError,
+    TagChange,
+    open_access,
+    refused,
+)
+from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.disruption import drain, marks, power
+from controller.core.disruption.actions import POWER_OPERATIONS
+from controller.core.model.availability import Answer
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Operate
+from controller.core.placement.network_preflight import backend_pools_in
+from controller.core.protection import disruption_blockers
+from controller.core.rollout import advance
+from controller.spec.values import Action
+from providers.base import PowerState
+from providers.errors import OutcomeUnknown, ProviderError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.cli.handlers.scale_set_tags import FleetAccess
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+    from controller.engine.pass_report import PassReport
+    from controller.spec.values import Fleet
+
+_REQUESTED, _RECORDED, _WITHDRAWN, _UNCHANGED = "requested", "recorded", "withdrawn", "unchanged"
+_IN_DRY_RUN = {
+    _REQUESTED: "would be accepted",
+    _RECORDED: "would be recorded",
+    _WITHDRAWN: "would be withdrawn",
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PowerRequest(CommandOptions):
+    """The options of a command for one VM. ``instance`` is a pair of a fleet and a VM. ``force`` ignores availability and drains."""
+
+    action: Action
+    instance: tuple[str, str]
+    force: bool = False
+    cancel: bool = False
+    erase_os_disk: bool = False
+
+    @property
+    def verb(self) -> str:
+        """The name of the command."""
+        return self.action.lower()
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """What a command does after one observation: the tags that it writes, and then prints."""
+
+    member: Member
+    result: str
+    tags: dict[str, str]
+    notes: tuple[str, ...] = ()
+
+
+def operate(request: PowerRequest) -> int:
+    """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
+    fleet = select_one(request.load_specs(), request.instance[0])
+    with open_access(request, request.verb) as access:
+        done = access.composition.run(carry_out(request, fleet, access))
+    result = _IN_DRY_RUN.get(done.result, done.result) if request.dry_run else done.result
+    name = done.member.name
+    instance_checks.print_outcome(
+        request.printer,
+        f"{request.verb} {fleet.title}/{name}: {result}",
+        done.notes,
+        {"operation": request.verb, "fleet": fleet.title, "instance": name, "result": result},
+    )
+    return Exit.DONE
+
+
+async def carry_out(request: PowerRequest, fleet: Fleet, access: FleetAccess) -> Decision:
+    """Write the mark, then send the request if it is due. Raises ``CommandError``."""
+    is_start = request.action is Action.START
+    report = await access.observe(fleet, by_name=not request.cancel)
+    drained = _drained(report)
+
+    def decide(context: PlanningContext) -> Decision:
+        member = find_member(context, request.instance[1], must_stay=not request.cancel)
+        if request.cancel:
+            return _withdraw(request, context, member)
+        return _decide(request, context, member, is_drained=member.name in drained)
+
+    what = (
+        f"withdraws the request to {request.verb}"
+        if request.cancel
+        else f"requests to {request.verb}"
+    )
+    why = request.recording.sentence(
+        f"{what} {request.instance[1]}{' with --force' * request.force}"
+    )
+    change = TagChange(
+        lambda context: decide(context).tags, why, by_name=not request.cancel, is_urgent=is_start
+    )
+    try:
+        report = await access.change_tags(fleet, change, report)
+    except NotWrittenError as error:
+        # Starting a VM takes nothing out of service, and may be what ends an outage.
+        if not is_start:
+            raise
+        request.printer.message(
+            f"evenkeel: warning: the start is not recorded on the scale set: {error.message}"
+        )
+    decision = decide(context_of(fleet, report))
+    if decision.result == _REQUESTED and not request.dry_run:
+        await _send(request, fleet, access, report, decision.member)
+    return decision
+
+
+def _drained(report: PassReport) -> set[str]:
+    """Return the VMs whose drain on request is complete."""
+    found = report.plan.disruptions if report.plan else ()
+    return {
+        one.instance for one in found if one.action is Action.DRAIN and one.stage is Stage.RESTING
+    }
+
+
+def _decide(
+    request: PowerRequest, context: PlanningContext, member: Member, *, is_drained: bool
+) -> Decision:
+    action, mark = request.action, context.marks.get(member.name)
+    is_changing = mark is not None and mark.is_in_progress(member.instance, context.now)
+    if (
+        action is Action.START
+        and member.instance.power_state is PowerState.RUNNING
+        and not is_changing
+    ):
+        return _already_running(context, member)
+    _check(request, context, member)
+    notes = (
+        *instance_checks.overridden(context, member, action),
+        *_afterwards(request, context, member),
+    )
+    if _drains_first(request, context, member) and not is_drained:
+        if advance.is_stopped(context):
+            raise CommandError(
+                f"{member.name} cannot be drained while the spec suspends or removes its fleet",
+                hint=f"to {request.verb} it without a drain, add --force",
+            )
+        # The mark of an earlier stop would make this one look complete, although somebody has started the VM since.
+        present = (
+            replace(one, acted_at=None, waits=True)
+            if one == mark and one.acted_at and not is_changing
+            else one
+            for one in marks.read_marks(context.observed)
+        )
+        wanted = marks.request(tuple(present), [member], action)
+        first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
+        return Decision(
+            member,
+            _RECORDED,
+            marks_value(context, wanted),
+            (first, instance_checks.WHO_ACTS, *notes),
+        )
+    wanted = _marks_now(context, member, action)
+    if action is Action.START and not instance_checks.has_room(context, wanted):
+        return Decision(member, _REQUESTED, {})
+    return Decision(
+        member,
+        _RECORDED if action is Action.DRAIN else _REQUESTED,
+        marks_value(context, wanted),
+        notes,
+    )
+
+
+def _marks_now(context: PlanningContext, member: Member, action: Action) -> tuple[Mark, ...]:
+    """Return the marks for work that begins at once. A drain keeps a person's stop, so that repair does not start the VM later."""
+    mark = context.marks.get(member.name)
+    if action is not Action.DRAIN or mark is None or not (mark.is_by_person and mark.acted_at):
+        return power.marks_before_request(context, member, action)
+    drained = replace(mark.draining(context.now), stays_drained=True)
+    return tuple(
+        drained if one.key == mark.key else one for one in marks.read_marks(context.observed)
+    )
+
+
+def _already_running(context: PlanningContext, member: Member) -> Decision:
+    """Decide about the start of a VM that runs. It must not be switched off later for an earlier request."""
+    mark, runs = context.marks.get(member.name), "It is already running."
+    if mark is None or not mark.is_by_person or mark.action is Action.DRAIN or mark.acted_at:
+        return Decision(member, _UNCHANGED, {}, (runs,))
+    notes = (
+        f"{runs} The request to {mark.action.lower()} it is withdrawn.",
+        *_restoration(context, mark),
+    )
+    return Decision(member, _RECORDED, with_mark(context, member, mark.ended()), notes)
+
+
+def _restoration(context: PlanningContext, mark: Mark) -> tuple[str, ...]:
+    """Say that a pass has to undo the drain of a VM whose request ends."""
+    is_restored = mark.has_no_traffic and not mark.stays_drained
+    return ("Its drain is undone.", instance_checks.next_pass(context)) if is_restored else ()
+
+
+def _check(request: PowerRequest, context: PlanningContext, member: Member) -> None:
+    """Raise ``CommandError`` if the VM must not be changed. ``--force`` overrides no lock and no hold."""
+    if protected := disruption_blockers.protection(context, member, request.action, is_asked=True):
+        raise CommandError(f"{member.name} was not changed: {protected.detail}")
+    if request.action is Action.REIMAGE and not request.erase_os_disk:
+        raise CommandError(
+            f"{member.name} was not changed: reimaging erases its OS disk",
+            hint="to erase the disk and its data, add --erase-os-disk",
+        )
+    why = power.refusal(context, member, request.action)
+    if why and not request.force:
+        raise CommandError(
+            f"{member.name} was not changed: {why}", hint="to proceed anyway, add --force"
+        )
+
+
+def _drains_first(request: PowerRequest, context: PlanningContext, member: Member) -> bool:
+    if request.force or request.action in {Action.START, Action.DRAIN}:
+        return False
+    return (
+        drain.is_needed(context, member)
+        and context.health.get(member.name, Answer.NO) is not Answer.NO
+    )
+
+
+def _afterwards(request: PowerRequest, context: PlanningContext, member: Member) -> Iterator[str]:
+    """Say what lasts after the command."""
+    target, mark = f"{context.fleet.title}/{member.name}", context.marks.get(member.name)
+    if request.action is Action.DRAIN:
+        pool, wanted = context.pools.get(member.name), context.fleet.drain
+        template = member.template or (pool.template if pool else None)
+        if not (template and any(backend_pools_in(template))) and not (wanted and wanted.hooks):
+            yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."
+        yield instance_checks.next_pass(context)
+    if request.action is Action.DRAIN or (mark and _is_drained_by_person(mark)):
+        yield f"It stays drained until `evenkeel drain {target} --cancel`."
+    elif request.action is Action.START and mark:
+        yield from _restoration(context, mark)
+
+
+def _is_drained_by_person(mark: Mark) -> bool:
+    return mark.stays_drained or (mark.reason is Reason.ASKED and mark.action is Action.DRAIN)
+
+
+def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -> Decision:
+    """End a drain, or withdraw a request that was not sent. Marks of other commands and of the controller stay."""
+    mark = context.marks.get(member.name)
+    if mark and mark.stays_drained and request.action is Action.DRAIN:
+        note = f"It gets traffic again when it runs after the other request ({mark.action})."
+        return Decision(
+            member,
+            _WITHDRAWN,
+            with_mark(context, member, replace(mark, stays_drained=False)),
+            (note,),
+        )
+    if mark is None or (mark.reason, mark.action) != (Reason.ASKED, request.action):
+        return Decision(member, _UNCHANGED, {}, (f"There is no request to {request.verb} it.",))
+    if mark.acted_at is not None:
+        raise CommandError(
+            f"the request to {request.verb} {member.name} was already sent to Azure",
+            hint=f"to undo it, run `evenkeel start {context.fleet.title}/{member.name}`"
+            * mark.is_by_person,
+        )
+    return Decision(
+        member, _WITHDRAWN, with_mark(context, member, mark.ended()), _restoration(context, mark)
+    )
+
+
+async def _send(
+    request: PowerRequest, fleet: Fleet, access: FleetAccess, report: PassReport, member: Member
+) -> None:
+    operation = POWER_OPERATIONS[request.action]
+    why = request.recording.sentence(f"{request.verb} was requested")
+    step = Operate(member.name, request.action, request.verb, Reason.ASKED, why, operation)
+    try:
+        await access.provider_for(fleet, report, step).operate(fleet.ref, member.name, operation)
+    except OutcomeUnknown as error:
+        raise CommandError(
+            f"{member.name}: it is unknown whether Azure has accepted the request: {error}",
+            hint=f"check the VM with `evenkeel get instances {fleet.title}` before you repeat the command",
+        ) from error
+    except ProviderError as error:
+        await _take_back(request, access, context_of(fleet, report), member)
+        raise refused(
+            member.name, error, f"Microsoft.Compute/virtualMachines/{operation}/action"
+        ) from error
+
+
+async def _take_back(
+    request: PowerRequest, access: FleetAccess, before: PlanningContext, member: Member
+) -> None:
+    """Give a VM the mark that it had before a request that Azure refused, unless another process has changed it since."""
+    key = marks.key_of(member)
+    written = next(
+        one for one in power.marks_before_request(before, member, request.action) if one.key == key
+    )
+
+    def values(context: PlanningContext) -> dict[str, str]:
+        is_own = context.marks.get(member.name) == written
+        return with_mark(context, member, before.marks.get(member.name)) if is_own else {}
+
+    why = f"takes back the request to {request.verb} {member.name}, which has failed"
+    try:
+        await access.change_tags(before.fleet, TagChange(values, why, is_urgent=True))
+    except CommandError as error:
+        request.printer.message(
+            f"evenkeel: warning: {member.name} counts as out of service for a few minutes, because its mark could not be "
+            f"removed: {error.message}"
+        )

@@ -1,0 +1,370 @@
+"""The command ``run``: starts the daemon with its HTTP server, and shuts both down on a signal."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import resource
+import signal
+import socket
+import sys
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, TextIO
+
+from controller.cli.config.hooks import configured_hooks, configured_metrics, configured_receivers
+from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
+from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
+from controller.cli.handlers.receivers import check_urls, start_notifications
+from controller.cli.handlers.rendered_ahead import keep_rendered
+from controller.cli.handlers.served_descriptions import ServedDescriptions
+from controller.cli.handlers.spot_notice_server import serve_notices
+from controller.cli.options.definitions import DEFAULT_STATE
+from controller.cli.output.exit_codes import CommandError, Exit
+from controller.engine.actions.daemon_actions import DaemonActions
+from controller.engine.daemon.daemon import WORKERS
+from controller.engine.daemon.pass_log import PassLog
+from controller.engine.daemon.service import Service, ServiceSettings, version_of_this
+from controller.engine.daemon.summary_watch import ProviderWatch
+from controller.engine.metric_sources.sampler import MetricSettings
+from controller.engine.metric_sources.spec_check import check_metrics
+from controller.engine.middleware.call_counts import MeteringMiddleware
+from controller.engine.setup.compose import CompositionError
+from controller.engine.setup.leases import (
+    daemon_lease,
+    mutation_seconds,
+    this_controller,
+    this_process,
+)
+from controller.engine.setup.preloading import OF_DAEMON, preload
+from controller.engine.setup.sources import open_source, reads_files
+from controller.engine.spot_notices.inbox import Inbox
+from controller.engine.system.clock import WallClock
+from controller.engine.system.heap import limit_heaps, short_pauses
+from controller.engine.system.log_stream import without_blocking
+from controller.engine.system.state_directory import (
+    AUDIT_FILE,
+    StateDirectoryError,
+    StateDirectoryHeldError,
+    locked_directory,
+)
+from controller.engine.system.systemd import Notifier
+from controller.engine.system.users import actor_of
+from controller.sources.allowed_groups import RestrictedSource
+from controller.web.action_offers import Offers
+from controller.web.action_pages import ActionSetup
+from controller.web.allowed_hosts import AllowedHosts
+from controller.web.metrics import Metrics, MetricsSnapshot
+from controller.web.routes import ServerContext, pages_of, routes_of
+from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
+from providers.observation import ScaleSetLister
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from controller.cli.handlers.leases import LeaseOptions
+    from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.options.spot_notices import NoticeOptions
+    from controller.cli.output.printer import Printer
+    from controller.engine.lease.fleet_lease import FleetLease
+    from controller.engine.setup.compose import Composition
+    from controller.engine.setup.leases import LeaseSettings
+    from controller.engine.setup.sources import SourceKind
+    from controller.engine.system.state_directory import StateDirectory
+    from controller.sources.allowed_groups import AllowedGroup
+    from controller.sources.base import SpecSource
+    from controller.spec.compile import CompileCache
+    from controller.web.identity import Access
+    from controller.web.status_pages import StatusPages
+
+_LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
+
+
+@dataclass(frozen=True, slots=True)
+class RunRequest:
+    """The options of ``run``."""
+
+    paths: tuple[str, ...]
+    source: ProviderOptions
+    leasing: LeaseOptions
+    printer: Printer
+    listen: tuple[str, int]
+    allowed_hosts: frozenset[str]
+    resync_seconds: float
+    kind: SourceKind
+    ref: str
+    dry_run: bool
+    audit: Path | None
+    tokens: tuple[str, ...]
+    speed: float
+    allowed_groups: tuple[AllowedGroup, ...] = ()
+    access: Access | None = None
+    notices: NoticeOptions | None = None
+
+
+def run(request: RunRequest) -> int:
+    """Run the daemon and return the exit code."""
+    printer = request.printer
+    printer.message(f"evenkeel: {request.source.sentence}")
+    lease = request.leasing.settings(request.source, "run", dry_run=request.dry_run)
+    if configured_receivers() and not request.dry_run:
+        check_urls(configured_receivers())
+    raise_open_file_limit()
+    limit_heaps(os.environ)
+    with (
+        short_pauses(WallClock()),
+        _state_directory(request) as state,
+        open_provider(
+            request.source,
+            read_only=request.dry_run,
+            mutation_seconds=mutation_seconds(lease),
+            speed=request.speed,
+            # A dry run takes no lease, but reads the templates beside them.
+            lease=request.leasing.settings(request.source, "run"),
+            hooks=True,
+        ) as composition,
+        without_blocking(sys.stderr) as log_stream,
+    ):
+        preload(*OF_DAEMON, f"providers.{request.source.provider}")
+        composition.preload()
+        return composition.run(_Run(request, composition, state, lease).run(log_stream))
+
+
+def offers_of(request: RunRequest) -> Offers:
+    """Return the offers of the status page, whose commands use the daemon's provider and audit trail."""
+    source, state_directory = request.source, request.leasing.state_directory
+    simulated = {"--state": None if source.state == Path(DEFAULT_STATE) else source.state}
+    azure = {"--provider": "azure", "--arm-url": source.arm_url, "--arm-ca": source.arm_ca}
+    options = azure if source.provider == "azure" else simulated
+    words = tuple(word for name, value in options.items() if value for word in (name, str(value)))
+    is_default = state_directory == Path(DEFAULT_STATE_DIRECTORY)
+    trail = () if is_default else ("--state-dir", str(state_directory))
+    # No other process can read the file of a simulated region.
+    host, port = request.listen
+    server = f"localhost:{port}" if options is simulated and host in _LOOPBACK and port else ""
+    return Offers(request.access is not None, words, trail, server)
+
+
+def raise_open_file_limit() -> None:
+    """Allow as many open files as the system permits. Each fleet's lock and each socket needs one."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft != hard:
+        with contextlib.suppress(OSError, ValueError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+
+@contextlib.contextmanager
+def _state_directory(request: RunRequest) -> Iterator[StateDirectory]:
+    try:
+        directory = request.leasing.state_directory
+        holder, specs = this_process("run"), () if request.dry_run else request.paths
+        plain = [one for one in specs if reads_files(one, request.kind)]
+        with locked_directory(
+            directory, holder, audit=request.audit, specs=specs, plain=plain
+        ) as state:
+            yield state
+    except StateDirectoryHeldError as error:
+        raise CommandError(str(error), code=Exit.THROTTLED) from error
+    except StateDirectoryError as error:
+        raise CommandError(str(error)) from error
+
+
+@dataclass(slots=True)
+class _Run:
+    """One run of the daemon, from start to shutdown."""
+
+    request: RunRequest
+    composition: Composition
+    state: StateDirectory
+    lease: LeaseSettings
+    received: signal.Signals | None = None
+    _stop: asyncio.Event = field(default_factory=asyncio.Event)
+
+    async def run(self, log_stream: TextIO) -> int:
+        printer = self.request.printer
+        log = PassLog(
+            "json" if printer.log_format == "json" else "console",
+            details=printer.verbose > 0,
+            stream=log_stream,
+        )
+        inbox = self._inbox()
+        service, metrics = self._service(log, inbox)
+        server, pages = await self._serve(service, metrics)
+        self._listen_to_signals(service)
+        sources = self._sources(service.saved_specs)
+        async with contextlib.AsyncExitStack() as running:
+            running.push_async_callback(server.stop)
+            if notices := await self._serve_notices(service, inbox, log):
+                running.push_async_callback(notices.stop)
+            if notifying := self._notify(service, log):
+                running.callback(notifying.cancel)
+            rendering = keep_rendered(service.store, pages, self.composition.monotonic_clock)
+            running.callback(asyncio.create_task(rendering).cancel)
+            completed = await service.run(sources, self._stop)
+        return self._code(completed=completed)
+
+    def _service(self, log: PassLog, inbox: Inbox | None) -> tuple[Service, Metrics]:
+        service: Service
+
+        def snapshot() -> MetricsSnapshot:
+            queue = service.daemon.queue
+            return MetricsSnapshot(
+                service.store.view(), waiting=len(queue), working=len(queue.running)
+            )
+
+        metrics = Metrics(version_of_this(), snapshot)
+        provider = MeteringMiddleware(self.composition.provider, self.composition.clock, metrics)
+        services = replace(self.composition.services, notices=inbox.of if inbox else None)
+        service = Service(
+            replace(self.composition, provider=provider, services=services),
+            self._fleet_lease,
+            self.state,
+            self._settings(),
+            log=log,
+            notifier=Notifier(os.environ),
+            counts=metrics,
+        )
+        return service, metrics
+
+    def _sources(self, saved: CompileCache) -> list[SpecSource]:
+        request = self.request
+        check = partial(check_metrics, defined=configured_metrics() or {})
+        return [
+            RestrictedSource(
+                open_source(path, WallClock(), kind=request.kind, ref=request.ref, saved=saved),
+                request.allowed_groups,
+                check,
+            )
+            for path in request.paths
+        ]
+
+    def _inbox(self) -> Inbox | None:
+        if self.request.notices is None:
+            return None
+        return Inbox(self.composition.clock, self.request.notices.early_percent)
+
+    async def _serve_notices(
+        self, service: Service, inbox: Inbox | None, log: PassLog
+    ) -> StatusServer | None:
+        if self.request.notices is None or inbox is None:
+            return None
+        settings = self._server_settings()
+        server = await serve_notices(self.request.notices, service, inbox, log, settings)
+        self.request.printer.message(f"evenkeel: eviction notices at {server.url}")
+        return server
+
+    def _notify(self, service: Service, log: PassLog) -> asyncio.Task[None] | None:
+        if self.request.dry_run or not (receivers := configured_receivers()):
+            return None
+        simulated = not self._is_azure or bool(self.request.source.arm_url)
+        return start_notifications(
+            receivers, service.store, self.composition, self.state, log, simulated=simulated
+        )
+
+    def _settings(self) -> ServiceSettings:
+        request, provider = self.request, self.composition.provider
+        return ServiceSettings(
+            resync_seconds=request.resync_seconds,
+            actor=actor_of("evenkeel run", os.environ),
+            audit=request.audit or self.state.path / AUDIT_FILE,
+            dry_run=request.dry_run,
+            tokens=request.tokens,
+            # Daemons that start together must not make their passes at the same times.
+            seed=os.getpid(),
+            workers=WORKERS,
+            hooks=frozenset(configured_hooks()),
+            metrics=MetricSettings(
+                configured_metrics() or {}, os.environ, None if self._is_azure else WallClock()
+            ),
+            watch=ProviderWatch(provider),
+            lister=provider if isinstance(provider, ScaleSetLister) else None,
+            # The file of a simulated region has one process at a time.
+            controller=this_controller(self.lease) if self._is_azure else None,
+        )
+
+    @property
+    def _is_azure(self) -> bool:
+        return self.request.source.provider == "azure"
+
+    @property
+    def _speed(self) -> float:
+        """Seconds on the provider's clock for each real second; only a simulated region can differ from 1."""
+        return 1.0 if self._is_azure else self.request.speed
+
+    def _fleet_lease(self, on_problem: Callable[[str], None]) -> FleetLease:
+        try:
+            return daemon_lease(self.lease, on_problem)
+        except CompositionError as error:
+            code = FAILURE_CODES.get(error.verdict, Exit.ERROR)
+            raise CommandError(str(error), code=code) from error
+
+    async def _serve(self, service: Service, metrics: Metrics) -> tuple[StatusServer, StatusPages]:
+        host, port = self.request.listen
+        shown = ServerContext(
+            service.store,
+            service.liveness,
+            self.composition.clock,
+            self.composition.monotonic_clock,
+            self._speed,
+            deletions=service.deletions,
+        )
+        access = self.request.access
+        shown = replace(
+            shown,
+            offers=offers_of(self.request),
+            actions=ActionSetup(DaemonActions(service), access, service.log_action)
+            if access
+            else None,
+        )
+        pages = pages_of(shown)
+        routes = routes_of(shown, ServedDescriptions(), metrics, pages)
+        try:
+            server = await StatusServer.start(host, port, routes, self._server_settings())
+        except OSError as error:
+            what = error.strerror or str(error)
+            hint = "choose another address with --listen, or port 0 for any free one"
+            raise CommandError(f"cannot listen on {host}:{port}: {what}", hint=hint) from error
+        message = self.request.printer.message
+        message(f"evenkeel: status at {server.url}")
+        if host not in _LOOPBACK:
+            message(
+                f"evenkeel: warning: everyone who can reach {host} can read the state of all fleets"
+            )
+        if access and access.token_file and host not in _LOOPBACK:
+            message(
+                "evenkeel: warning: the server has no HTTPS; send tokens only through an HTTPS proxy"
+            )
+        return server, pages
+
+    def _server_settings(self) -> ServerSettings:
+        """Allow also the machine's own name, and use a quarter of the file descriptors at most."""
+        names = self.request.allowed_hosts | {socket.gethostname().lower(), self.request.listen[0]}
+        open_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if open_files == resource.RLIM_INFINITY:
+            return ServerSettings(AllowedHosts(names))
+        return ServerSettings(AllowedHosts(names), min(MAX_CONNECTIONS, open_files // 4))
+
+    def _listen_to_signals(self, service: Service) -> None:
+        loop = asyncio.get_running_loop()
+        for one in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(one, self._end, one)
+        loop.add_signal_handler(signal.SIGHUP, service.rescan)
+
+    def _end(self, received: signal.Signals) -> None:
+        """Shut down cleanly. A second signal has its default effect and ends the program at once."""
+        self.received = received
+        loop = asyncio.get_running_loop()
+        for one, default in (
+            (signal.SIGTERM, signal.SIG_DFL),
+            (signal.SIGINT, signal.default_int_handler),
+        ):
+            loop.remove_signal_handler(one)
+            signal.signal(one, default)
+        self._stop.set()
+
+    def _code(self, *, completed: bool) -> int:
+        if completed:
+            return Exit.DONE
+        return Exit.INTERRUPTED if self.received is signal.SIGINT else Exit.TERMINATED

@@ -1,1 +1,0 @@
-"""Why a VM was deleted, what is wrong with one, and drift over time, for commands."""

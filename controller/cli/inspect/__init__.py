@@ -1,1 +1,0 @@
-"""Read-only commands: load specs, observe fleets, print, watch, wait."""

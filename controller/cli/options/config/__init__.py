@@ -1,1 +1,0 @@
-"""Sections of the config file that define what specs can name."""

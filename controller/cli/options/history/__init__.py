@@ -1,1 +1,0 @@
-"""Options of commands that read the history of VMs."""

@@ -1,0 +1,1 @@
+"""The commands ``simulate`` and ``demo``: fleets in a simulated region, in virtual time."""

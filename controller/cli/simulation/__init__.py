@@ -1,1 +1,0 @@
-"""Commands on a simulated region: simulate and demo."""

@@ -1,1 +1,0 @@
-"""``simulate --load``: replays a recorded load."""

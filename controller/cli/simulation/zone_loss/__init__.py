@@ -1,1 +1,0 @@
-"""The command ``simulate --lose-zone``."""

@@ -1,1 +1,0 @@
-"""The work of ``init``, ``import`` and ``export``."""

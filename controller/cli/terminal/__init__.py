@@ -1,1 +1,0 @@
-"""Writing to the terminal: its capabilities, columns of text, and exit codes."""

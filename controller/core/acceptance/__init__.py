@@ -1,0 +1,1 @@
+"""Which specs are in force, and which fleets are frozen."""

@@ -1,1 +1,0 @@
-"""Early warnings: what works today, but will not last. They change no plan."""

@@ -1,0 +1,1 @@
+"""What the audit trail says about a VM, such as why it was deleted."""

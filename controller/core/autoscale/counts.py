@@ -1,0 +1,313 @@
+"""The number of VMs in force for each pool: from its spec, the tag ``evenkeel-replicas`` and the VMs that exist.
+
+Every process gets the same numbers from the same observation. Only the daemon follows metrics and schedules, and adds what it
+has decided to the observation.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.off_hours import lowest_count
+from controller.core.autoscale.replicas import PoolCount, format_counts, parse_counts
+from controller.core.disruption import marks
+from controller.core.migration import share
+from controller.core.model import tag_values, tags
+from controller.core.model.autoscale import Peak, State
+from controller.core.model.availability import LEAVING, classify
+from controller.core.model.pools import assign_pools
+from controller.core.model.serials import serial_of
+from controller.core.rollout.progress import key_of_pool
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.spec.values import Autoscale, Fleet, Pool
+
+_SPARE_TAGS = 20
+"""Tags that Evenkeel may need on a scale set for other purposes."""
+
+
+def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
+    """Return the fleet with the numbers in force as the ``replicas`` of its pools. It may have earlier ones already."""
+    if fleet.migration is None or fleet.absent:
+        return _with_counts(fleet, observed)
+    whole = _with_counts(share.whole(fleet), observed)
+    return share.with_share(
+        whole, replace(fleet.migration, spec_update=None), observed, count_members(whole, observed)
+    )
+
+
+def _with_counts(fleet: Fleet, observed: Observed) -> Fleet:
+    counts = read_counts(fleet, observed)
+    if not counts and all(pool.spec_replicas is None for pool in fleet.pools):
+        return fleet
+    pools = tuple(_with_count(as_written(pool), counts.get(pool.name)) for pool in fleet.pools)
+    return replace(fleet, pools=pools)
+
+
+def as_written(pool: Pool) -> Pool:
+    """Return a pool with the number that its spec has."""
+    if pool.withheld:
+        pool = replace(pool, replicas=pool.replicas + pool.withheld, withheld=0)
+    if pool.spec_replicas is None:
+        return pool
+    return replace(pool, replicas=pool.spec_replicas, spec_replicas=None, scaled_from=0)
+
+
+def _with_count(pool: Pool, one: PoolCount | None) -> Pool:
+    if one is None:
+        return pool
+    count, highest = one.count, one.highest
+    if rules := pool.autoscale:
+        count = min(count, rules.max_replicas)
+        highest = min(max(highest, count + warm_members(pool)), rules.max_replicas)
+    return replace(pool, replicas=count, spec_replicas=pool.replicas, scaled_from=highest)
+
+
+def as_requested(fleet: Fleet) -> Fleet:
+    """Return the fleet with the numbers down to which only a person's edit can have removed VMs."""
+    if not any(pool.scaled_from for pool in fleet.pools):
+        return fleet
+    pools = (replace(one, replicas=max(one.replicas, one.scaled_from)) for one in fleet.pools)
+    return replace(fleet, pools=tuple(pools))
+
+
+def warm_members(pool: Pool) -> int:
+    """Return how many VMs the spec wants in the warm pool of a pool."""
+    return pool.autoscale.warm_members if pool.autoscale else 0
+
+
+def read_counts(fleet: Fleet, observed: Observed) -> dict[str, PoolCount]:
+    """Return the entries of the pools with ``autoscale`` or an override as they should be now, by pool name.
+
+    A count may exceed ``maxReplicas``: it stays until the deletions may begin, so that the edit can be reverted.
+    """
+    text = stored_text(observed)
+    if fleet.absent or not (text or any(pool.autoscale for pool in fleet.pools)):
+        return {}
+    # One pass asks a dozen times.
+    key = (tuple(map(as_written, fleet.pools)), fleet.adopt, fleet.limits, fleet.update)
+    known = observed.results.get(tags.REPLICAS)
+    if known is None or known[0] != key:
+        known = observed.results[tags.REPLICAS] = (key, _read(fleet, observed, text))
+    return dict(known[1])
+
+
+def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
+    members, now = _staying(fleet, observed), observed.observed_at
+    stored = _entries(fleet, members, text, now)
+    existing = _count(fleet, observed, members, stored)
+    if created_at := _newer_than_tags(observed):
+        for pool in (one for one in fleet.pools if one.autoscale and one.name in stored):
+            entry = stored[pool.name]
+            if existing[pool.name] > entry.count and (entry.state.since or now) < created_at:
+                stored[pool.name] = _with_all(entry, existing[pool.name])
+    found = {
+        pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
+        for pool in map(as_written, fleet.pools)
+    }
+    return {name: one for name, one in found.items() if one is not None}
+
+
+def _newer_than_tags(observed: Observed) -> datetime | None:
+    """Return when the last VM was created whose serial number the tags have not reserved. A tool has restored earlier ones."""
+    serials = observed.serials
+    times = (
+        one.instance.created_at
+        for one in observed.members
+        if serials and one.owned and not one.adopted and (serial_of(one.name) or 0) >= serials.next
+    )
+    return max(filter(None, times), default=None)
+
+
+def _with_all(one: PoolCount, existing: int) -> PoolCount:
+    """Return an entry from an earlier time with the VMs that exist as its count."""
+    return one.with_state(replace(one.state, count=existing, since=None, override=None))
+
+
+def stored_text(observed: Observed) -> str:
+    """Return the value of the tag, or the one that the daemon has just decided."""
+    if observed.decided_counts is not None:
+        return observed.decided_counts
+    return tag_values.read(observed, tags.REPLICAS)
+
+
+def tag_value(fleet: Fleet, observed: Observed, counts: Mapping[str, PoolCount]) -> str:
+    """Return the value of the tag for entries by pool name. A removed pool keeps its entry while it has VMs: it may come back."""
+    entries = {key_of_pool(name): one for name, one in counts.items()}
+    if text := stored_text(observed):
+        names = {one.pool or "" for one in observed.owned} - {pool.name for pool in fleet.pools}
+        removed = set(map(key_of_pool, names))
+        entries |= {key: one for key, one in parse_counts(text).items() if key in removed}
+    return formatted(fleet, observed, entries) if entries else ""
+
+
+def formatted(fleet: Fleet, observed: Observed, entries: Mapping[str, PoolCount]) -> str:
+    """Return the value of the tag for entries by the digest of the pool's name, in as many parts as there is room for."""
+    return format_counts(entries, max(1, min(tag_values.MAX_PARTS, free_tags(fleet, observed))))
+
+
+def free_tags(fleet: Fleet, observed: Observed) -> int:
+    """Return how many tags the scale set has left for counts and warm pools."""
+    found = observed.scale_set.tags if observed.scale_set else {}
+    others = {one.lower() for one in (*found, *fleet.tags) if not one.startswith("evenkeel-")}
+    return tags.TAG_LIMIT - len(others) - _SPARE_TAGS
+
+
+def count_members(fleet: Fleet, observed: Observed) -> Counter[str]:
+    """Count the VMs of each pool, without failed ones, warm ones and those that exist beside one that they replace."""
+    members = _staying(fleet, observed)
+    stored = _entries(fleet, members, stored_text(observed), observed.observed_at)
+    return _count(fleet, observed, members, stored)
+
+
+def _staying(fleet: Fleet, observed: Observed) -> list[Member]:
+    now, adopted = observed.observed_at, {name.lower() for name in fleet.adopt}
+    joining = (one for one in observed.members if not one.owned and one.name.lower() in adopted)
+    return [
+        one for one in (*observed.owned, *joining) if classify(one.instance, now) not in LEAVING
+    ]
+
+
+def _entries(
+    fleet: Fleet, members: Sequence[Member], text: str, now: datetime
+) -> dict[str, PoolCount]:
+    """Return the stored entries by pool name. A new pool that gets the VMs of exactly one removed pool gets its entry, too."""
+    stored, names = parse_counts(text), {pool.name for pool in fleet.pools}
+    found = {name: stored[key_of_pool(name)] for name in names if key_of_pool(name) in stored}
+    tagged = {one.pool or "" for one in members}
+    if tagged <= names:
+        return found
+    pools = _assigned(fleet, members, found, now)
+    moves = {(one.pool or "", pools[one.name].name) for one in members if one.name in pools}
+    sources, targets = (Counter(move[side] for move in moves) for side in (0, 1))
+    for old, new in moves:
+        if sources[old] == targets[new] == 1 and (entry := stored.get(key_of_pool(old))):
+            found.setdefault(new, entry)
+    return found
+
+
+def _assigned(
+    fleet: Fleet, members: Sequence[Member], stored: Mapping[str, PoolCount], now: datetime
+) -> dict[str, Pool]:
+    """Assign the VMs to pools. Only a new pool has room up to ``maxReplicas``: another one would take over a removed pool."""
+    tagged = {one.pool or "" for one in members}
+
+    def room(pool: Pool) -> int:
+        least = pool.autoscale.min_replicas if pool.autoscale else as_written(pool).replicas
+        if entry := stored.get(pool.name):
+            return max(least, entry.count)
+        return least if pool.name in tagged else most_replicas(pool)
+
+    pools = tuple(replace(pool, replicas=room(pool)) for pool in fleet.pools)
+    return assign_pools(replace(fleet, pools=pools), members, now)
+
+
+def _count(
+    fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
+) -> Counter[str]:
+    pools = _assigned(fleet, members, stored, observed.observed_at)
+    replaced = marks.marks_by_name(observed).keys() & {
+        one.instance.tags.get(tags.REPLACES) for one in members
+    }
+    if fleet.grows_after_zone_loss:
+        named = {one.name: one.instance.tags.get(tags.SUBSTITUTE_FOR, "") for one in members}
+        # Of a VM and all its substitutes, one counts.
+        last = {old: new for new, old in sorted(named.items())}
+        replaced.update(last, (new for new, old in named.items() if old and last[old] != new))
+    return Counter(
+        pools[one.name].name for one in members if one.name in pools and one.name not in replaced
+    )
+
+
+def most_replicas(pool: Pool) -> int:
+    """Return the number in the spec whose edit removes VMs: ``maxReplicas`` or ``replicas``."""
+    return pool.autoscale.max_replicas if pool.autoscale else as_written(pool).replicas
+
+
+def _in_force(
+    fleet: Fleet, pool: Pool, stored: PoolCount | None, existing: int, now: datetime
+) -> PoolCount | None:
+    if fleet.quorum is not None:
+        return (
+            None  # Only its spec sets the size of a voting group, also after an earlier override.
+        )
+    stored = stored and _plausible(pool, stored, now)
+    found = (
+        _autoscaled(fleet, pool.autoscale, stored, existing, now)
+        if pool.autoscale
+        else _fixed(pool, stored, existing, now)
+    )
+    if found is not None and existing <= found.count:
+        return replace(found, highest=found.count)
+    return found
+
+
+def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
+    """Return an entry without times that a wrong clock has written, and with the ``replicas`` that a command did not know."""
+    state = stored.state
+    window = pool.autoscale.stabilization if pool.autoscale else timedelta()
+    kept_until = tag_values.not_later(state.kept_until, now + window)
+    peaks = tuple(
+        Peak(one.replicas, tag_values.not_later(one.until, now) or now) for one in state.peaks
+    )
+    state = replace(
+        state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
+    )
+    if stored.is_unconfirmed:
+        state = replace(state, spec_replicas=pool.replicas)
+    return replace(stored, state=state, is_unconfirmed=False)
+
+
+def _autoscaled(
+    fleet: Fleet, rules: Autoscale, stored: PoolCount | None, existing: int, now: datetime
+) -> PoolCount:
+    found = stored or PoolCount(State(existing), existing)
+    additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(found.highest)
+    if existing > found.highest + rules.warm_members + additional:
+        # The tag is from an earlier time: a tool has restored it, or a version that does not know it has scaled the fleet.
+        found = _with_all(found, existing)
+    state = replace(found.state, spec_replicas=None)
+    found = replace(found, state=state, has_warm_pool=rules.warm_members > 0)
+    found = _with_override(found, rules, existing, now)
+    return found.changed_to(max(found.count, lowest_count(rules, now)), now)
+
+
+def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -> PoolCount | None:
+    """Return the entry of a pool with ``replicas`` while it has an override, or VMs that are left from one."""
+    if stored is None or stored.state.spec_replicas != pool.replicas:
+        return None
+    found = _with_override(stored, None, existing, now)
+    override = found.state.override
+    if override is None or override.is_minimum:
+        found = found.changed_to(max(found.count, pool.replicas), now)
+    return found if override or max(found.count, existing) > pool.replicas else None
+
+
+def without_override(one: PoolCount, existing: int, now: datetime) -> PoolCount:
+    """End the override. VMs that it has not deleted yet stay, until the usual rules remove them."""
+    override = one.state.override
+    if override is None:
+        return one
+    one = replace(one, state=replace(one.state, override=None))
+    kept = 0 if override.is_minimum else min(existing, one.highest)
+    return one.changed_to(max(one.count, kept), now)
+
+
+def _with_override(
+    one: PoolCount, rules: Autoscale | None, existing: int, now: datetime
+) -> PoolCount:
+    """Apply the override within the limits of the spec, or remove it if it has ended."""
+    override = one.state.override
+    if override is None or override.until <= now:
+        return without_override(one, existing, now)
+    wanted = override.replicas
+    if rules:
+        wanted = max(rules.min_replicas, min(wanted, max(rules.max_replicas, one.count)))
+    return one.changed_to(max(wanted, one.count) if override.is_minimum else wanted, now)

@@ -1,0 +1,115 @@
+"""Asks the autoscaler for the count of each pool.
+
+Only a process with samples decides about pools with ``autoscale``. Every process returns a pool with ``replicas`` to that
+number after an override.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, TypeAlias
+
+from controller.core.autoscale import counts, startups
+from controller.core.autoscale.decide import decide
+from controller.core.autoscale.replicas import KEPT_STARTUPS, parse_counts
+from controller.core.disruption import marking
+from controller.core.model.autoscale import Members, State
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Reason
+from controller.core.protection import limits
+from controller.core.rollout.progress import key_of_pool
+from controller.spec.values import Autoscale
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from controller.core.autoscale.decision import Decision
+    from controller.core.autoscale.replicas import PoolCount
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.metric_samples import Series
+    from controller.core.model.observed import ScalingMemory
+    from controller.spec.values import Pool
+
+SamplesOf: TypeAlias = "Callable[[Pool], Mapping[str, Series]]"
+"""Returns the samples of a pool by the name of the metric."""
+
+_LEAVING_SERVICE = frozenset({Reason.SCALE_IN, Reason.DRAIN_ENDED})
+
+
+@dataclass(frozen=True, slots=True)
+class Decided:
+    """The value of the tag with the counts, what to remember, and the decisions by pool name."""
+
+    tag_value: str
+    remembered: ScalingMemory
+    decisions: Mapping[str, Decision]
+
+
+def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Decided:
+    """Decide the counts of a fleet. Without ``samples_of``, pools with ``autoscale`` keep theirs."""
+    fleet, observed = context.fleet, context.observed
+    entries, existing = counts.read_counts(fleet, observed), counts.count_members(fleet, observed)
+    remembered = startups.after_observation(context)
+    decisions: dict[str, Decision] = {}
+    for pool in (one for one in fleet.pools if one.name in entries):
+        if pool.autoscale and samples_of is None:
+            continue
+        entry = _with_last_replicas(context, pool, entries[pool.name])
+        entry, remembered = _with_startups(context, pool, entry, remembered)
+        decision = decisions[pool.name] = decide(
+            pool.autoscale or Autoscale.fixed(counts.as_written(pool).replicas),
+            samples_of(pool) if samples_of and pool.autoscale else {},
+            entry.state,
+            _members(context, pool, existing[pool.name], remembered),
+            context.now,
+        )
+        # The plan records a lowered maximum when its deletions are approved.
+        entries[pool.name] = entry if decision.is_edit else entry.with_state(decision.state)
+    return Decided(
+        counts.tag_value(fleet, observed, entries),
+        remembered,
+        decisions,
+    )
+
+
+def _with_last_replicas(context: PlanningContext, pool: Pool, entry: PoolCount) -> PoolCount:
+    """Begin with the ``replicas`` of the previous spec if the pool lacks some of these VMs."""
+    last = dict(context.memory.scaling.replicas).get(pool.name, 0)
+    stored = parse_counts(counts.stored_text(context.observed))
+    if last <= entry.count or key_of_pool(pool.name) in stored:
+        return entry
+    return entry.with_state(State(last))
+
+
+def _with_startups(
+    context: PlanningContext, pool: Pool, entry: PoolCount, remembered: ScalingMemory
+) -> tuple[PoolCount, ScalingMemory]:
+    """Move measured times into the entry when no VM is starting, so that a scale-out needs one write for all."""
+    own = [duration for name, duration in remembered.startups if name == pool.name]
+    is_starting = any(context.pools[name] is pool for name, _ in remembered.starting)
+    if is_starting and len(own) < KEPT_STARTUPS:
+        return entry, remembered
+    others = tuple(one for one in remembered.startups if one[0] != pool.name)
+    return entry.with_startups(own), replace(remembered, startups=others)
+
+
+def _members(
+    context: PlanningContext, pool: Pool, existing: int, remembered: ScalingMemory
+) -> Members:
+    fleet, selection = context.fleet, marking.select(context)
+    excused = {name for name, _ in remembered.starting} | context.lost
+    if not fleet.is_frozen:
+        excused.update(one.member.name for one in selection.new)
+    excused.update(one.member.name for one in selection.active if not one.mark.is_by_person)
+    excused.update(name for name, mark in context.marks.items() if mark.reason in _LEAVING_SERVICE)
+    members = context.members_of(pool, context.by_phase.staying)
+    stuck = sum(
+        context.serving[one.name] is Answer.NO and one.name not in excused for one in members
+    )
+    is_meltdown = limits.is_meltdown(fleet, context.by_phase)
+    return Members(
+        existing=existing,
+        stuck=stuck,
+        meltdown=is_meltdown and not limits.overridden(fleet.limits, "meltdown", context.now),
+        frozen=fleet.is_frozen,
+    )

@@ -1,0 +1,50 @@
+"""The plan of a frozen fleet: pools with ``autoscale`` get the VMs that they lack, and nothing else changes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.disruption import mark_updates
+from controller.core.disruption.outcome import Outcomes
+from controller.core.lifecycle import extensions, naming
+from controller.core.model.reasons import Reason
+from controller.core.rollout import sources
+from controller.core.scaling import scaling
+from controller.core.stateful import scaling as slot_scaling
+from controller.core.warm_pool import listing, starting
+
+if TYPE_CHECKING:
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+
+_OF_SCALE_IN = frozenset({Reason.SCALE_IN, Reason.DRAIN_ENDED})
+
+
+def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add the creations and the extensions of new VMs, and return VMs to service that a scale-in has drained."""
+    if not context.observed.exists:
+        return
+    by_phase = context.by_phase
+    remains = tuple(one for one in by_phase.failed if not context.counts(one))
+    present = [*by_phase.staying, *(one for one in by_phase.failed if context.counts(one))]
+    context = context.with_decisions(remains=remains, sources=sources.find_sources(context, {}))
+    warm = listing.open_listing(context, draft)
+    scaled, joining = starting.take(warm, present) if warm else (context, [])
+    for change in () if context.fleet.identity else scaling.scale(scaled, [*present, *joining]):
+        if change.pool.autoscale and not change.victims:
+            draft.blocked += change.blocked
+            draft.placed += [(change.pool, change.placed)] if change.placed else []
+    naming.add_creations(context, draft.placed, (), draft.steps)
+    if context.fleet.identity:
+        slot_scaling.grow(context, draft, [pool for pool in context.fleet.pools if pool.autoscale])
+    surplus = context.surplus()
+    needed = (
+        one
+        for one in by_phase.staying
+        if one.name in context.marks and context.marks[one.name].reason in _OF_SCALE_IN
+        if context.pools[one.name].autoscale and not surplus[context.pools[one.name].name]
+    )
+    mark_updates.end_only(Outcomes(context, draft), needed)
+    extensions.install(context, draft)
+    if warm:
+        warm.record()

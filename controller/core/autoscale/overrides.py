@@ -1,0 +1,113 @@
+"""A person's override of the count of a pool: whether it is possible, and the tag that records it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale import counts
+from controller.core.autoscale.replicas import (
+    MAX_OWNER,
+    MAX_REASON,
+    PoolCount,
+    parse_counts,
+    stored_length,
+)
+from controller.core.model import manager, tag_values, tags
+from controller.core.model.autoscale import State
+from controller.core.protection import limits
+from controller.core.rollout.progress import key_of_pool
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.autoscale import Override
+    from controller.spec.values import Pool
+
+
+def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | None:
+    """Return why a pool of the context cannot have this override."""
+    fleet, rules, wanted = context.fleet, pool.autoscale, override.replicas
+    others = sum(counts.most_replicas(one) for one in fleet.pools if one.name != pool.name)
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    value = with_override(context, pool, override)[tags.REPLICAS]
+    is_full = len(tag_values.with_value(found, tags.REPLICAS, value)) > tags.TAG_LIMIT
+    objections = (
+        (fleet.absent, "its spec has state: Absent"),
+        (fleet.suspended, "it is suspended"),
+        (fleet.quorum is not None, "it is a voting group, whose size only its spec may change"),
+        (rules and wanted > rules.max_replicas, f"maxReplicas is {rules and rules.max_replicas}"),
+        (rules and wanted < rules.min_replicas, f"minReplicas is {rules and rules.min_replicas}"),
+        (
+            not rules and wanted + others > limits.set_limit(fleet),
+            f"a scale set can have at most {limits.set_limit(fleet)} VMs",
+        ),
+        (
+            stored_length(override.reason) > MAX_REASON,
+            f"the reason is longer than {MAX_REASON} characters",
+        ),
+        (
+            stored_length(override.owner) > MAX_OWNER,
+            f"the owner is longer than {MAX_OWNER} characters",
+        ),
+        (is_full, f"its scale set has no room for the tag {tags.REPLICAS}"),
+        (
+            len(tag_values.split(value)) > tag_values.MAX_PARTS,
+            "too many of its pools have an override",
+        ),
+    )
+    return next((words for applies, words in objections if applies), None)
+
+
+def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> str | None:
+    """Return why the deletions of an override would need an approval if a spec asked for them."""
+    existing = counts.count_members(context.fleet, context.observed)
+    # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
+    deleted = existing[pool.name] - max(override.replicas, pool.replicas * override.is_minimum)
+    if not limits.is_large_deletion(deleted, existing.total()):
+        return None
+    return (
+        f"{deleted} of {existing.total()} VMs would be deleted, which is more than "
+        f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
+    )
+
+
+def override_of(context: PlanningContext, pool: Pool) -> Override | None:
+    """Return the override of a pool, also one that the spec of this process would end."""
+    found = _stored(context).get(key_of_pool(pool.name))
+    override = found.state.override if found else None
+    return override if override and override.until > context.now else None
+
+
+def with_override(
+    context: PlanningContext, pool: Pool, override: Override | None
+) -> dict[str, str]:
+    """Return the new value of the tag by its name. None cancels the override. The entries of other pools stay as they are."""
+    fleet, observed, key = context.fleet, context.observed, key_of_pool(pool.name)
+    stored, is_foreign = _stored(context), _has_other_spec(context)
+    existing = counts.count_members(fleet, observed)[pool.name]
+    if override is None:
+        if key in stored:
+            stored[key] = counts.without_override(stored[key], existing, context.now)
+        return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
+    entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
+    entry = entry or PoolCount(
+        State(existing if is_foreign else pool.replicas + pool.withheld), existing
+    )
+    fixed = None if pool.autoscale else counts.as_written(pool).replicas
+    entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
+    wanted = max(override.replicas, entry.count if override.is_minimum else 0)
+    entry = entry.changed_to(wanted, context.now)
+    stored[key] = replace(entry, highest=max(entry.highest, existing), is_unconfirmed=is_foreign)
+    return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
+
+
+def _stored(context: PlanningContext) -> dict[str, PoolCount]:
+    return parse_counts(tag_values.read(context.observed, tags.REPLICAS))
+
+
+def _has_other_spec(context: PlanningContext) -> bool:
+    """Whether a daemon uses another spec, whose ``replicas`` must not be taken for an edit that ends the override."""
+    scale_set = context.observed.scale_set
+    record = manager.parse(scale_set.tags.get(tags.MANAGER)) if scale_set else None
+    is_valid = record is not None and record.is_valid(context.now)
+    return record is not None and is_valid and not record.is_for(context.fleet.spec_digest)

@@ -1,1 +1,0 @@
-"""Times at which work may be done."""

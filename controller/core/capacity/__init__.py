@@ -1,1 +1,0 @@
-"""Where new instances can go: offerings, quota, even spread, Spot mix."""

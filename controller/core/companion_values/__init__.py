@@ -1,1 +1,0 @@
-"""What is known and planned about the services beside a scale set, as values."""

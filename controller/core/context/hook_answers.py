@@ -1,0 +1,88 @@
+"""What the hooks have answered, as far as this process remembers."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.marks import marks_by_name
+from controller.core.model.hooks import HookPhase, HookResult
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from controller.core.model.hooks import HookAnswer, HookCall
+    from controller.core.model.observed import Memory, Observed
+
+_MAX_GAP = timedelta(minutes=5)
+"""Two answers further apart say nothing about the time between them."""
+
+
+def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) -> Memory:
+    """Remember the answers of this pass, and earlier ones about VMs that are still drained or not cleaned up."""
+    drained = marks_by_name(observed)
+    new = tuple(
+        _with_quiet_time(
+            replace(one, observed_at=observed.observed_at), last_answer(memory, one.call)
+        )
+        for one in answers
+    )
+    asked = {_subject(one.call) for one in answers}
+    kept = (
+        one
+        for one in memory.hook_answers
+        if one.call.member in drained or one.call.phase is HookPhase.GONE
+        if _subject(one.call) not in asked
+    )
+    return replace(memory, hook_answers=(*kept, *new))
+
+
+def _subject(call: HookCall) -> tuple[str, str, bool]:
+    return call.hook, call.member or call.id, call.phase is HookPhase.ADMIT
+
+
+def _with_quiet_time(answer: HookAnswer, before: HookAnswer | None) -> HookAnswer:
+    if answer.result is not HookResult.DONE:
+        return replace(answer, not_done_since=(before and before.not_done_since) or answer.at)
+    since = (
+        before.done_since if before and timedelta() <= answer.at - before.at <= _MAX_GAP else None
+    )
+    return replace(answer, done_since=since or answer.at)
+
+
+def last_answer(memory: Memory, call: HookCall) -> HookAnswer | None:
+    """Return the latest answer to a call; None if there is none."""
+    same = (call.hook, call.phase, call.id)
+    found = (
+        one for one in memory.hook_answers if (one.call.hook, one.call.phase, one.call.id) == same
+    )
+    return next(found, None)
+
+
+def is_done(answer: HookAnswer | None) -> bool:
+    """Whether a hook has answered done, for as long as its definition asks."""
+    if answer is None or answer.done_since is None:
+        return False
+    return (answer.at - answer.done_since).total_seconds() >= answer.quiet_seconds
+
+
+def is_current(answer: HookAnswer | None, observed_at: datetime) -> bool:
+    """Whether an answer was given in the pass with this observation."""
+    return answer is not None and answer.observed_at == observed_at
+
+
+def describe(call: HookCall, answer: HookAnswer | None) -> str:
+    """Say what a hook has answered."""
+    hook = f"hook {call.hook}"
+    if answer is None or is_done(answer):
+        return f"{hook} must answer"
+    if answer.result is HookResult.DONE:
+        return f"{hook} must answer done for {answer.quiet_seconds} seconds"
+    if answer.result is HookResult.UNDEFINED and answer.message:
+        return answer.message
+    state = {HookResult.PENDING: "is not done", HookResult.FAILED: "failed"}.get(
+        answer.result, "is not defined"
+    )
+    return f"{hook} {state}: {answer.message}" if answer.message else f"{hook} {state}"

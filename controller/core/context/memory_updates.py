@@ -1,0 +1,112 @@
+"""What a process remembers for repairs and rollouts, because Azure does not show it. After a restart, these times start again."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.marks import is_busy, marks_by_name
+from controller.core.model.availability import Answer, classify, serves
+from controller.core.model.hooks import HookPhase, HookResult
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from datetime import datetime
+
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.hooks import HookCall
+    from controller.core.model.observed import FailedRequest, Memory, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+
+RETRY_AFTER_REFUSAL = timedelta(hours=1)
+"""An operation that Azure refused is not requested again before this time: each attempt may need a drain and another VM."""
+
+
+def retry_delay(action: Action) -> timedelta:
+    """Return how long a refused request is not repeated. A VM may be waiting for its connections, so that is tried sooner."""
+    return timedelta(minutes=5) if action is Action.DRAIN else RETRY_AFTER_REFUSAL
+
+
+def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
+    """Remember since when each managed VM has not certainly served, and forget what concerns VMs that no longer exist."""
+    known = {(name, phase): since for name, phase, since in memory.not_serving_since}
+    denied = {
+        one.call.member
+        for one in memory.hook_answers
+        if one.call.phase is HookPhase.ADMIT and one.result is not HookResult.DONE
+    }
+    found = sorted(
+        (one.name, classify(one.instance, now))
+        for one in (observed.owned if denied else observed.abnormal)
+        if serves(one.instance, now) is not Answer.YES or one.name in denied
+    )
+    names = {one.name for one in observed.owned} if memory.tagged else set()
+    marks = marks_by_name(observed) if memory.hook_answers else {}
+    return replace(
+        memory,
+        is_first_pass=memory.is_first_pass is None,
+        not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
+        failed_requests=tuple(
+            one
+            for one in memory.failed_requests
+            if abs(now - one.at) < RETRY_AFTER_REFUSAL and not _was_made(one, observed)
+        ),
+        tagged=tuple(one for one in memory.tagged if one[0] in names),
+        hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, marks)),
+    )
+
+
+def _was_made(failure: FailedRequest, observed: Observed) -> bool:
+    """Whether a VM shows that another process has sent the request."""
+    return failure.is_doubtful and any(
+        one.name == failure.subject and is_busy(one.instance) for one in observed.owned
+    )
+
+
+def _is_relevant(call: HookCall, marks: Mapping[str, Mark]) -> bool:
+    """Whether an answer is about a gate, a vote, an old or deleted VM, or about the drain that a VM is in now, or about its undoing."""
+    if call.phase in {HookPhase.ADMIT, HookPhase.GONE} or call.member_id:
+        return True
+    mark = marks.get(call.member)
+    if mark is None:
+        return call.phase is HookPhase.GATE
+    return mark.restoring if call.phase is HookPhase.CANCEL else mark.has_no_traffic
+
+
+def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
+    """Remember the guards that a plan has found active."""
+    outages = dict(memory.outages) | dict.fromkeys(plan.outages, now)
+    return replace(
+        memory,
+        overshoot_frozen=plan.overshoot_frozen,
+        outages=tuple((where, min(now, moment)) for where, moment in outages.items()),
+    )
+
+
+def after_request(memory: Memory, subject: str, failure: FailedRequest | None) -> Memory:
+    """Remember whether the latest request for a VM or backend pool was certainly not carried out."""
+    others = tuple(one for one in memory.failed_requests if one.subject != subject)
+    return replace(memory, failed_requests=(*others, failure) if failure else others)
+
+
+def failure_of(memory: Memory, subject: str, action: Action) -> FailedRequest | None:
+    """Return the latest request for a VM or backend pool, if it was not carried out."""
+    found = (
+        one for one in memory.failed_requests if (one.subject, one.action) == (subject, action)
+    )
+    return next(found, None)
+
+
+def tags_digest(fleet: Fleet) -> str:
+    """Identify the tags of a spec."""
+    return hashlib.sha256(repr(sorted(fleet.tags.items())).encode()).hexdigest()[:8]
+
+
+def after_tagging(memory: Memory, fleet: Fleet, name: str, now: datetime) -> Memory:
+    """Remember that a VM was given the tags of the spec."""
+    others = (one for one in memory.tagged if one[0] != name)
+    return replace(memory, tagged=(*others, (name, tags_digest(fleet), now)))

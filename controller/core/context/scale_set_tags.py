@@ -1,0 +1,165 @@
+"""The tags of the scale set: their values before VMs are created, and after a pass."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.lifecycle import naming_record as naming
+from controller.core.model import manager, serials, tag_values, tags, unavailable_offerings
+from controller.core.model.observed import Serials
+from controller.core.model.snapshots import parse_serials
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from datetime import datetime
+
+    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.steps import MarkSet, Plan
+    from controller.spec.values import Fleet
+
+
+_WHILE_SERIALS_ARE_OPEN = frozenset({tags.RETRIED_AT, tags.REQUESTED})
+
+
+def initial_tags(fleet: Fleet, now: datetime) -> dict[str, str]:
+    """Return the tags of a new scale set."""
+    own = {tags.SERIALS: "1/1", tags.FLEET: fleet.name, **_first_approval(now)}
+    return {**_base(fleet, {}, now), **own}
+
+
+def with_reservation(
+    fleet: Fleet, observed: Observed, plan: Plan, memory: Memory, now: datetime
+) -> dict[str, str]:
+    """Return all tags to write before the creations of a plan: they reserve its serial numbers."""
+    found = _found(observed)
+    reservation = plan.reservation
+    moment = now.isoformat(timespec="seconds")
+    written = {
+        **_base(fleet, found, now),
+        **({} if observed.exists else _first_approval(now)),
+        tags.SERIALS: f"{reservation.floor_to}/{reservation.reserve_to}",
+        tags.RESERVED_AT: moment,
+        **_unavailable(memory),
+        **_from_plan(plan),
+    }
+    if reservation.floor_to == reservation.next:
+        written = _closed(fleet, written)
+    else:
+        requested = (step.instance for step in plan.creates)
+        written[tags.REQUESTED] = serials.format_requested(requested)
+    if reservation.retried:
+        written[tags.RETRIED_AT] = moment
+    return _finished(written, plan)
+
+
+def after_pass(
+    fleet: Fleet,
+    observed: Observed,
+    plan: Plan,
+    memory: Memory,
+    *,
+    never_created: frozenset[str],
+    now: datetime,
+) -> dict[str, str] | None:
+    """Return all tags to write after a pass, or None if they need no change.
+
+    The open serial numbers are closed when each of them has a VM in the list, is in ``never_created`` (its creation
+    was refused in this pass), or is no longer needed and too old for a late request. They stay open while a repeated
+    request may arrive, and in the pass that reserved them, unless all its creations were refused.
+    """
+    found = _found(observed)
+    current = parse_serials(found.get(tags.SERIALS))
+    has_records = plan.leaving is not None or plan.rollout is not None or plan.records
+    if (
+        not observed.exists
+        or (current is None and not has_records)
+        or naming.refusal(fleet, observed)
+    ):
+        return None
+    written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
+    if current is None:
+        # The tags were removed. Without the numbers, each pass would take the records for lost as well.
+        current = Serials(plan.reservation.next, plan.reservation.next)
+        written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
+    seen = replace(observed, serials=current)
+    if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
+        written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
+    written = _finished(written, plan)
+    return written if written != dict(found) else None
+
+
+def with_tombstone(
+    fleet: Fleet, found: Mapping[str, str], step: MarkSet, now: datetime
+) -> dict[str, str]:
+    """Return the tags with the tombstone added or removed, as ``step`` asks. Other tags do not change."""
+    kept = {name: value for name, value in found.items() if name != tags.TOMBSTONE}
+    return {**kept, tags.TOMBSTONE: tags.tombstone_mark(fleet, now)} if step.marked else kept
+
+
+def _can_close(
+    fleet: Fleet, observed: Observed, plan: Plan, never_created: frozenset[str], now: datetime
+) -> bool:
+    window = serials.read_open_serials(fleet, observed)
+    sent = {create.instance for create in plan.creates}
+    names = {window.name(serial) for serial in window.missing} | sent
+    pending = names - never_created
+    if window.unlisted or pending & sent or serials.late_retries_until(observed, now) is not None:
+        return False
+    return not pending or serials.late_requests_until(observed, now) is None
+
+
+def _closed(fleet: Fleet, written: Mapping[str, str]) -> dict[str, str]:
+    """Return the tags after all open numbers are closed. New numbers get the current fleet name as their prefix."""
+    kept = {name: value for name, value in written.items() if name not in _WHILE_SERIALS_ARE_OPEN}
+    return {**kept, tags.FLEET: fleet.name}
+
+
+def _found(observed: Observed) -> Mapping[str, str]:
+    return observed.scale_set.tags if observed.scale_set else {}
+
+
+def _base(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, str]:
+    """Return the present tags, overridden by those of the spec, the owner tag and the record of this controller."""
+    own = {tags.OWNER: tags.owner_mark(fleet.ref), **manager.new_record(fleet, found, now)}
+    return {**found, **fleet.tags, **own, **naming.tag(fleet)}
+
+
+def _first_approval(now: datetime) -> dict[str, str]:
+    return {tags.APPROVED: f"{tags.first_approval_count(now)};;"}
+
+
+def _unavailable(memory: Memory) -> dict[str, str]:
+    return {tags.UNAVAILABLE_SIZES: unavailable_offerings.encode(memory)}
+
+
+def _from_plan(plan: Plan) -> dict[str, str]:
+    found = {
+        tags.SET_UP: plan.set_up,
+        tags.APPROVED: plan.approved,
+        tags.SCALED_IN: plan.scaled_in,
+    }
+    return {name: value for name, value in found.items() if value}
+
+
+def with_records(found: Mapping[str, str], plan: Plan) -> dict[str, str]:
+    """Return the tags with the marks, the progress of rollouts and the other records of a plan. Empty ones are removed."""
+    written = dict(found)
+    for name, value in ((tags.LEAVING, plan.leaving), (tags.ROLLOUT, plan.rollout), *plan.records):
+        if value is not None:
+            written = tag_values.with_value(written, name, value)
+    return written
+
+
+def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
+    """Add the records, and remove the tag of unavailable sizes if it is empty. Empty tags of the spec stay.
+
+    If there are more tags than Azure allows, those are left out that only save requests.
+    """
+    found = with_records(written, plan)
+    if not found.get(tags.UNAVAILABLE_SIZES):
+        found.pop(tags.UNAVAILABLE_SIZES, None)
+    for name in (tags.UNAVAILABLE_SIZES, tags.REQUESTED):
+        if len(found) > tags.TAG_LIMIT:
+            found.pop(name, None)
+    return found

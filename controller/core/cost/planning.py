@@ -1,0 +1,213 @@
+"""Applies the cost limits in a plan: to new VMs, to starts of warm VMs, and to replacements by more expensive VMs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.cost import estimate
+from controller.core.cost.allowance import Allowance
+from controller.core.cost.record import PoolVm, format_record, in_pool, parse_record
+from controller.core.cost.terms import Terms, new_vm
+from controller.core.model import tag_values, tags
+from controller.core.model.cost_limits import CostFacts
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Create
+from controller.core.placement import spot_mix
+from controller.core.rollout import versions
+from controller.core.stateful.names import slot_of
+from providers.base import Priority
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+
+@dataclass(frozen=True, slots=True)
+class _Fleet:
+    """The managed VMs, as the limits count them.
+
+    Attributes:
+        terms: Prices and limits.
+        actual: The kind of each VM, by name.
+        counted: The same, but with the kind of its successor if that is more expensive and allowed.
+        recorded: The VMs that were allowed before.
+        refused: The VMs whose successors are not allowed, with the reason.
+    """
+
+    terms: Terms
+    actual: Mapping[str, PoolVm]
+    counted: Mapping[str, PoolVm]
+    recorded: Counter[PoolVm]
+    refused: Mapping[str, Blocked]
+
+
+def allowance(context: PlanningContext, members: Iterable[Member]) -> Allowance:
+    """Return what is allowed besides these VMs, which count towards their pools."""
+    return _allowance(context, _fleet(context), members)
+
+
+def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return why the limits keep a replacement from ending. That must be known before, because a VM may be deleted first."""
+    return _fleet(context).refused.get(member.name) or shortage(context)
+
+
+def refuses_successors(context: PlanningContext, pool: Pool) -> bool:
+    """Whether the limits have no room for the more expensive successors of the VMs of a pool."""
+    return any(context.pools[name].name == pool.name for name in _fleet(context).refused)
+
+
+def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return why a broken VM would get no successor: the spec has only more expensive sizes, and one such VM does not fit."""
+    fleet, pool = _fleet(context), context.pools[member.name]
+    if member.name not in fleet.refused:
+        return None
+    old, allowed = fleet.actual[member.name], allowance(context, context.by_phase.staying).allowed
+    after = allowed - Counter([old]) + Counter([fleet.terms.successor(pool, old)])
+    excess = fleet.terms.excess(after)
+    return Blocked(Prevented.COST_LIMIT, f"with its successor, {excess}") if excess else None
+
+
+@once_per_context
+def shortage(context: PlanningContext) -> Blocked | None:
+    """Return that the missing VMs do not fit. No old VM could then be deleted, and a surge would stay for good."""
+    found = allowance(context, context.by_phase.staying)
+    terms, after = found.terms, found.kept + _refilled(context, found)
+    for pool in context.fleet.pools:
+        present = Counter(one.vm.priority for one in _of_pool(after, pool.name).elements())
+        missing = spot_mix.split_by_priority(pool, present, max(0, pool.replicas - present.total()))
+        for priority, count in missing.items():
+            kinds = (new_vm(pool, size.name, priority) for size in pool.sizes)
+            after += Counter({min(kinds, key=terms.by_price): count})
+    # A substitute may take the place of a missing VM, which does not make that one allowed.
+    is_more = (
+        terms.costs_more(found.allowed, after) or after.total() > _fleet(context).recorded.total()
+    )
+    excess = terms.excess(after) if is_more else ""
+    words = f"the fleet is below its replicas, and with all of them {excess}"
+    return Blocked(Prevented.COST_LIMIT, words) if excess else None
+
+
+def _refilled(context: PlanningContext, found: Allowance) -> Counter[PoolVm]:
+    """Return the vacancies, with the kind of VM that will fill one if that is more expensive."""
+    terms, pools = found.terms, {pool.name: pool for pool in context.fleet.pools}
+    filled: Counter[PoolVm] = Counter()
+    for old, count in found.vacant.items():
+        filled[max(old, terms.successor(pools[old.pool], old), key=terms.by_price)] += count
+    return filled
+
+
+def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
+    """Return the VMs and vacancies after the creations of a plan."""
+    found = allowance(context, _counted(context, draft))
+    for step in draft.steps:
+        if isinstance(step, Create) and step.reason is not Reason.WARM_POOL:
+            pool = versions.pool_for(context.fleet, context.observed, step)
+            found = found.with_vm(new_vm(pool, step.size, step.priority))
+    return found
+
+
+def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    apart = {*context.replacing, *context.lost, *draft.above_limit}
+    return [*(one for one in context.by_phase.staying if one.name not in apart), *draft.started]
+
+
+def new_record(context: PlanningContext, draft: PlanDraft) -> str:
+    """Return the value of the tag after a plan."""
+    if not _fleet(context).terms.facts.limits:
+        return ""
+    return format_record(allowance_after(context, draft).allowed)
+
+
+@once_per_context
+def _fleet(context: PlanningContext) -> _Fleet:
+    observed, live = context.observed, context.by_phase.live
+    actual = {}
+    for one in (*observed.managed, *live):
+        pool = context.pools.get(one.name)
+        name = pool.name if pool else one.pool or ""
+        actual[one.name] = in_pool(name, estimate.existing_vm(one, pool))
+    billed = estimate.billed(context.fleet, observed) if observed.quarantined else {}
+    apart = Counter(actual[one.name] for one in observed.quarantined if one.name in billed)
+    terms = Terms(context, observed.costs or CostFacts(None), apart)
+    recorded = parse_record(tag_values.read(observed, tags.COST))
+    recorded = recorded or Counter(actual[one.name] for one in live)
+    return _with_successors(context, _Fleet(terms, actual, actual, recorded, {}))
+
+
+def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
+    """Allow more expensive successors for all VMs or for none, so that no rollout stops halfway."""
+    terms, staying = now.terms, context.by_phase.staying
+    pools = {pool.name: pool for pool in context.fleet.pools}
+    kinds = {now.actual[one.name] for one in staying} if terms.facts.limits else set()
+    following = {old: terms.successor(pools[old.pool], old) for old in kinds}
+    dearer = {
+        one.name: following[old]
+        for one in staying
+        if (old := now.actual[one.name]) in following and following[old] != old
+        if terms.costs_more(Counter([old]), Counter([following[old]]))
+    }
+    if not dearer:
+        return now
+    then = _Fleet(terms, now.actual, {**now.actual, **dearer}, now.recorded, {})
+    found = _allowance(context, then, staying)
+    after = found.kept + _refilled(context, found) + found.released
+    excess = terms.excess(after) if terms.costs_more(now.recorded, after) else ""
+    if not excess:
+        # Without rollouts these VMs may stay for good, so nothing is reserved for their successors.
+        return then if context.fleet.update.rolling else now
+    refusal = Blocked(Prevented.COST_LIMIT, f"with all VMs replaced, {excess}")
+    return _Fleet(terms, now.actual, now.actual, now.recorded, dict.fromkeys(dearer, refusal))
+
+
+def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member]) -> Allowance:
+    terms, names = fleet.terms, [one.name for one in members]
+    present = Counter(fleet.counted[name] for name in names)
+    kept: Counter[PoolVm] = Counter()
+    vacant: Counter[PoolVm] = Counter()
+    for pool in context.fleet.pools:
+        own, before = _of_pool(present, pool.name), _of_pool(fleet.recorded, pool.name)
+        # Of too many VMs, those are expected to stay that were allowed last.
+        chosen = _first(terms, own & before, pool.replicas)
+        chosen += _first(terms, own - before, pool.replicas - chosen.total())
+        kept += chosen
+        vacant += _first(terms, before - own, min(pool.replicas, before.total()) - chosen.total())
+    room = min(context.fleet.replicas, fleet.recorded.total()) - kept.total() - vacant.total()
+    released = _first(terms, fleet.recorded - kept - vacant, room)
+    vms = (fleet.actual[name].vm for name in names)
+    used = Counter(one.size for one in vms if one.priority is Priority.REGULAR)
+    found = Allowance(terms, kept, vacant, released, Counter(terms.facts.paid) - used)
+    for one in _leaving_slots(context, names):
+        found = found.holding(fleet.actual[one.name])
+    return found
+
+
+def _leaving_slots(context: PlanningContext, counted: Iterable[str]) -> list[Member]:
+    """Return the VMs that do not count, but still occupy a slot that will get a new one."""
+    if context.fleet.identity is None:
+        return []
+    names, replicas = set(counted), {pool.name: pool.replicas for pool in context.fleet.pools}
+    return [
+        one
+        for one in context.observed.owned
+        if one.name not in names and (slot := slot_of(context.fleet.ref, one.instance))
+        if slot.number <= replicas.get(slot.pool, 0)
+    ]
+
+
+def _of_pool(vms: Counter[PoolVm], pool: str) -> Counter[PoolVm]:
+    return Counter({one: count for one, count in vms.items() if one.pool == pool})
+
+
+def _first(terms: Terms, vms: Counter[PoolVm], number: int) -> Counter[PoolVm]:
+    """Return up to ``number`` VMs, the most expensive first."""
+    found: Counter[PoolVm] = Counter()
+    for one in sorted(vms, key=terms.by_price, reverse=True):
+        found[one] = max(0, min(vms[one], number - found.total()))
+    return +found

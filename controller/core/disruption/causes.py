@@ -1,0 +1,286 @@
+"""All reasons to disrupt a VM, and the rules that apply to all of them: locks, holds, suspensions, windows and outages."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.cost.planning import replacement_obstacle, shortage, successor_obstacle
+from controller.core.disruption import (
+    maintenance,
+    operations,
+    outdated,
+    rebalance,
+    repair,
+    requests,
+    slots,
+    windows,
+)
+from controller.core.disruption.budget import restarts_with_substitute
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.spot_notices import find_noticed
+from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.protection import disruption_blockers, limits, suspension
+from controller.core.rollout import advance, outage, sources
+from controller.core.rollout.failures import progress_deadline
+from controller.core.scaling.kept_workers import is_switched_off
+from controller.spec.values import Action, Process
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """A reason to disrupt VMs: the function that finds them, and the process that a spec suspends to stop it."""
+
+    reason: Reason
+    find: Callable[[PlanningContext], Iterable[Candidate]]
+    process: Process | None
+
+
+def _find_requests(context: PlanningContext) -> Iterable[Candidate]:
+    # The first one counts. Nothing else that was requested helps a VM in a lost zone.
+    return (*slots.find_in_lost_zones(context), *requests.find_requests(context))
+
+
+def _find_noticed(context: PlanningContext) -> Iterable[Candidate]:
+    if context.observed.notices is None and not begun(context, Reason.EVICTION_NOTICE):
+        return ()
+    return find_noticed(context)
+
+
+CAUSES = (
+    Cause(Reason.ASKED, _find_requests, None),
+    Cause(Reason.UNHEALTHY, repair.find_unhealthy, Process.REPAIR),
+    Cause(Reason.STOPPED, repair.find_stopped, Process.REPAIR),
+    Cause(Reason.FAILED, outdated.find_failed, Process.DRIFT),
+    Cause(Reason.EVICTION_NOTICE, _find_noticed, None),
+    Cause(Reason.MAINTENANCE, maintenance.find_maintenance, Process.MAINTENANCE),
+    Cause(Reason.OPERATION, operations.find_operations, Process.MAINTENANCE),
+    Cause(Reason.DRIFTED, outdated.find_outdated, Process.DRIFT),
+    Cause(Reason.EXPIRED, outdated.find_expired, Process.DRIFT),
+    Cause(Reason.MISPLACED, rebalance.find_misplaced, Process.REBALANCE),
+    Cause(Reason.SPOT_RETURN, rebalance.find_spot_returns, Process.REBALANCE),
+)
+"""The most urgent first. Each reason also needs a letter in ``records.marks``."""
+
+URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
+_PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
+_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
+_CAN_WAIT = frozenset({Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
+_ON_ALL_VMS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
+_UNSEEN = Blocked(
+    Prevented.AVAILABILITY, "Azure shows no power state, so a person may have switched it off"
+)
+
+
+@once_per_context
+def find_candidates(context: PlanningContext) -> Mapping[str, Candidate]:
+    """Return what should be done with each VM, by name. If several reasons apply to a VM, one of them is chosen."""
+    if advance.is_stopped(context):
+        return {}
+    found: dict[str, Candidate] = {}
+    scaled_in = {name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN}
+    for cause in CAUSES:
+        for one in cause.find(context):
+            name = one.member.name
+            if name in scaled_in or not one.member.owned or _waits_for_start(context, one):
+                continue
+            ruled = _with_rules(context, cause, one)
+            if name not in found or _rank(context, ruled) < _rank(context, found[name]):
+                found[name] = ruled
+    return found
+
+
+def _waits_for_start(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a VM is to be deallocated, so that its replacement would delete it without a successor."""
+    if not context.fleet.scale_in.deallocates or one.reason not in _CAN_WAIT:
+        return False
+    pool = context.pools.get(one.member.name)
+    return pool is not None and one.action is Action.REPLACE and is_switched_off(context, pool)
+
+
+def _rank(context: PlanningContext, one: Candidate) -> int:
+    """Rank the reasons of one VM. A VM with a broken template is replaced rather than restarted."""
+    mark = present_marks(context).get(one.member.name)
+    has_begun = one.has_begun(mark)
+    is_possible = one.effect is Effect.NONE or (has_begun and one.effect < Effect.FORBIDS)
+    is_broken = one.reason is Reason.FAILED or (
+        one.reason is Reason.DRIFTED and context.health[one.member.name] is Answer.NO
+    )
+    # If an operation has broken a VM, its mark is what stops the operation, so repair leaves it alone.
+    is_requested = (
+        has_begun and mark is not None and mark.acted_at is not None and one.reason not in _REPAIRS
+    )
+    is_unfinished = is_requested and (
+        one.reason in _ON_ALL_VMS or (is_possible and one.effect is Effect.NONE)
+    )
+    # A drain hook may make the probe fail, which is no reason to cut the drain short.
+    is_draining = mark is not None and mark.drained_at is not None and mark.acted_at is None
+    is_busy = is_draining or (
+        mark is not None and mark.is_in_progress(one.member.instance, context.now)
+    )
+    criteria = (
+        one.reason is Reason.ASKED,
+        is_possible and one.is_imminent,
+        is_possible and is_broken and not is_busy,
+        is_unfinished and not one.serves_again,
+        is_possible and has_begun and is_draining and one.reason not in _REPAIRS,
+        is_possible and is_broken,
+        is_possible and one.reason in _REPAIRS,
+        is_possible and has_begun,
+        is_possible,
+        mark is not None and mark.reason is one.reason,
+        one.reason in {Reason.UNHEALTHY, Reason.DRIFTED},
+    )
+    return next((rank for rank, applies in enumerate(criteria) if applies), len(criteria))
+
+
+def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candidate:
+    if one.effect is Effect.RESTS:
+        return one
+    mark = present_marks(context).get(one.member.name)
+    if one.has_begun(mark) and mark and mark.acted_at and one.action is not Action.UPDATE:
+        return one
+    one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
+    if obstacle := slots.replacement_obstacle(context, one):
+        one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
+    if context.observed.costs and one.action is Action.REPLACE:
+        one = _within_cost(context, one)
+    elif context.observed.costs and one.reason in _PLANNED_RESTARTS:
+        one = _with_room_for_substitute(context, one)
+    is_for_one_vm = one.reason is Reason.ASKED or one.reason in _REPAIRS
+    one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=is_for_one_vm)
+    if cause.process:
+        # A rollout completes what it has begun, so that no additional VM is left running.
+        effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS
+        one = one.hindered(suspension.block(context.fleet, cause.process, context.now), effect)
+    if one.reason is not Reason.ASKED and one.reason not in _REPAIRS:
+        one = one.hindered(_outage(context, one), Effect.HALTS)
+        if one.member.instance.power_state is PowerState.UNKNOWN and _has_run(context, one):
+            one = one.hindered(_UNSEEN, Effect.HALTS)
+    return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _with_room_for_substitute(context: PlanningContext, one: Candidate) -> Candidate:
+    """Below the replicas, a VM would wait for ever although its substitute serves."""
+    found = shortage(context) if restarts_with_substitute(context.fleet) else None
+    return one.hindered(found, Effect.DELAYS, needs_person=True) if found else one
+
+
+def _within_cost(context: PlanningContext, one: Candidate) -> Candidate:
+    if slots.depends_on_spec(context, one):
+        found = replacement_obstacle(context, one.member)
+    else:
+        keeps_size = sources.has_earlier(context, context.pools[one.member.name])
+        found = None if keeps_size else successor_obstacle(context, one.member)
+    if found is None or one.is_imminent:
+        return one
+    # A later step of the rollout would be blocked as well, which forecasts must know.
+    if one.obstacle and one.obstacle.reason is Prevented.ROLLOUT_STEP:
+        return replace(one, obstacle=found, needs_person=True)
+    return one.hindered(found, Effect.DELAYS, needs_person=True)
+
+
+def _has_run(context: PlanningContext, one: Candidate) -> bool:
+    return classify(one.member.instance, context.now) is not Phase.CREATING
+
+
+def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
+    member, is_asked = one.member, one.reason is Reason.ASKED
+    # Unreadable locks stop all work without undoing any.
+    if context.observed.locks is not None:
+        protected = disruption_blockers.protection(context, member, one.action, is_asked=is_asked)
+        if protected:
+            return protected
+    is_left_alone = not is_asked and one.reason is not Reason.STOPPED
+    if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
+        return off
+    if one.action is Action.REPLACE or one.reason in _ON_ALL_VMS:
+        suspended = (
+            suspension.block(context.fleet, process, context.now)
+            for process in (Process.CREATE, Process.DELETE)
+        )
+        if found := next(filter(None, suspended), None):
+            return found
+    return None
+
+
+def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """Return that Azure has refused the request. If it is the same for all VMs, no other is taken out of service for it."""
+    is_for_all = one.reason in _ON_ALL_VMS or one.action is Action.UPDATE
+    needs_permission = one.action is Action.UPDATE or one.reason in _REPAIRS
+    for failure in context.memory.failed_requests:
+        applies = failure.is_forbidden if needs_permission else failure.is_refusal
+        applies = applies and (is_for_all or failure.subject == one.member.name)
+        if applies and failure.action is one.action and failure.until > context.now:
+            words = f"Azure refused {one.action} of {failure.subject}: {failure.detail.rstrip('.')}"
+            return Blocked(Prevented.REFUSED, words, until=failure.until)
+    return None
+
+
+def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """During an outage no serving VM is disrupted, and none in a failing zone. Unhealthy VMs may get a repaired template."""
+    is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
+    serves = context.health[one.member.name] is Answer.YES and not is_overridden
+    suspect = outage.suspect_domain(context)
+    is_in_suspect = context.topology.domain_of(one.member) == suspect
+    if suspect and one.is_imminent and context.fleet.grows_after_zone_loss and not is_in_suspect:
+        # Azure evicts it anyway, and its successor is created in a zone that works.
+        return None
+    if suspect and (serves or is_in_suspect or (_is_starting(context, one) and not is_overridden)):
+        return Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
+    if serves and _is_meltdown(context):
+        return Blocked(Prevented.MELTDOWN, limits.unhealthy_words(context))
+    return None
+
+
+def _is_starting(context: PlanningContext, one: Candidate) -> bool:
+    """Whether an outdated VM does not serve only because it is new, like a substitute with the last proven template."""
+    phase = classify(one.member.instance, context.now)
+    is_pending = phase is Phase.RUNNING and context.health[one.member.name] is Answer.UNKNOWN
+    return one.is_scheduled and (phase is Phase.CREATING or is_pending)
+
+
+@once_per_context
+def _is_meltdown(context: PlanningContext) -> bool:
+    return limits.is_meltdown(context.fleet, context.by_phase)
+
+
+def _in_window(context: PlanningContext, one: Candidate) -> Candidate:
+    closed, too_short = _windows(context)
+    needs_person = too_short is not None and too_short.until is None
+    one = one.hindered(closed, Effect.HALTS, needs_person=needs_person)
+    return one.hindered(too_short, Effect.DELAYS, needs_person=needs_person)
+
+
+@once_per_context
+def _windows(context: PlanningContext) -> tuple[Blocked | None, Blocked | None]:
+    """Return that the windows are closed, and that they are too short for work that begins now; None if they are not."""
+    fleet, now = context.fleet, context.now
+    if fleet.update.windows is None:
+        return None, None
+    needed = progress_deadline(fleet) + timedelta(
+        minutes=fleet.drain.timeout_minutes if fleet.drain else 0
+    )
+    slot = windows.next_slot(fleet.update.windows, now, needed)
+    if slot == now:
+        return None, None
+    minutes = int(needed.total_seconds()) // 60
+    words = f"no window of update.windows is open for the {minutes} minutes that a VM may take"
+    is_open = windows.next_slot(fleet.update.windows, now, timedelta()) == now
+    if slot is not None:
+        words = (
+            f"the window closes in less than {minutes} minutes"
+            if is_open
+            else "the window is closed"
+        )
+    found = Blocked(Prevented.WINDOW, words, until=slot)
+    return None if is_open else found, found

@@ -1,0 +1,260 @@
+"""Takes a VM out of service, and puts it back.
+
+First its load balancers stop sending new connections. Then the hooks are called until they are done. Without hooks, existing
+connections get the whole timeout. Each step is observed again in each pass, so a new process continues where another stopped.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context import hook_answers
+from controller.core.context.memory_updates import failure_of
+from controller.core.model import tag_values
+from controller.core.model.availability import Answer, is_off
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Traffic
+from controller.core.placement.network_preflight import backend_pools_in
+from controller.core.scaling.idle_workers import after_drain
+from controller.core.stateful.names import slot_key
+from controller.spec.values import Action, Drain
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+
+_ONLY_TRAFFIC = Drain(timeout_minutes=0)
+_LATE = timedelta(minutes=1)
+_OF_BROKEN_VMS = frozenset({Reason.UNHEALTHY, Reason.FAILED})
+_IGNORE_JOBS = frozenset({*_OF_BROKEN_VMS, Reason.STOPPED, Reason.POOL_REMOVED})
+"""Repairs do not wait for ``idleFirst``, and its metric is not read for a pool that the spec no longer has."""
+_BEGINS = "the drain begins"
+
+
+@dataclass(frozen=True, slots=True)
+class DrainState:
+    """What a drain, or its undoing, waits for (None: it is complete), and what this pass does for it.
+
+    ``refused`` says why a load balancer cannot take part.
+    """
+
+    waits: Blocked | None = None
+    step: Traffic | None = None
+    calls: tuple[HookCall, ...] = ()
+    refused: str = ""
+
+
+BEGINNING = DrainState(Blocked(Prevented.DRAINING, _BEGINS))
+
+
+@dataclass(frozen=True, slots=True)
+class _Pools:
+    """The backend pools of a VM that are not as they should be.
+
+    ``to_change`` are changed now. ``unread`` says why one is unknown for now, ``refused`` why one cannot be changed at all.
+    """
+
+    to_change: tuple[str, ...]
+    unread: str
+    refused: str
+    has_any: bool
+
+
+def is_needed(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is drained before it is deleted or restarted: the spec has ``drain``, and the VM may be running."""
+    return context.fleet.drain is not None and not is_off(member.instance, context.now)
+
+
+def draining(context: PlanningContext, one: Candidate, mark: Mark) -> tuple[Mark, DrainState]:
+    """Return the new mark of a VM whose drain is recorded, and how far the drain is.
+
+    Its time runs from when connections are stopped and the hooks are called, however late that pass comes.
+    """
+    member = one.member
+    if is_off(member.instance, context.now):
+        return replace(mark, is_provisional=False), DrainState()
+    if mark.is_provisional and context.now > (mark.drained_at or context.now) + _LATE:
+        mark = replace(mark, drained_at=tag_values.next_minute(context.now))
+    pools = _pools(context, member, enabled=False)
+    if pools.to_change:
+        step = Traffic(member.name, pools.to_change, stops=True, reason=one.reason, why=one.why)
+        return mark, DrainState(
+            Blocked(Prevented.DRAINING, "new connections are being stopped"), step
+        )
+    if pools.unread:
+        return mark, DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    state = replace(_after_traffic(context, one, mark, pools), refused=pools.refused)
+    if state.waits is None and must_be_idle(context, one, mark):
+        was_down = _was_down(context, one, mark)
+        state = replace(
+            state, waits=after_drain(context, member, mark, state.calls, was_down=was_down)
+        )
+    is_known = all(hook_answers.last_answer(context.memory, call) for call in state.calls)
+    return replace(mark, is_provisional=False) if is_known else mark, state
+
+
+def must_be_idle(context: PlanningContext, one: Candidate, mark: Mark) -> bool:
+    """Whether the drain ends only when the metric of ``idleFirst`` has shown the VM idle. An eviction does not wait for that."""
+    if not context.fleet.scale_in.idle_metric or mark.action is Action.DRAIN:
+        return False
+    return not (one.is_imminent or one.reason in _IGNORE_JOBS)
+
+
+def _was_down(context: PlanningContext, one: Candidate, mark: Mark) -> bool:
+    """Whether a VM did not serve before its drain. One that fails its probe since may do so because of a hook."""
+    member, started = one.member, mark.drained_at or context.now
+    is_down = context.health[member.name] is Answer.NO
+    return one.reason in _OF_BROKEN_VMS or (is_down and context.since(member) <= started - _LATE)
+
+
+def _after_traffic(
+    context: PlanningContext, one: Candidate, mark: Mark, pools: _Pools
+) -> DrainState:
+    drain, started, member = (
+        context.fleet.drain or _ONLY_TRAFFIC,
+        mark.drained_at or context.now,
+        one.member,
+    )
+    deadline = started + timedelta(minutes=drain.timeout_minutes)
+    is_down = context.health[member.name] is Answer.NO
+    # An idle VM that is not closed can get a job at any moment.
+    must_close = must_be_idle(context, one, mark)
+    is_late = context.now >= deadline and not (drain.waits or must_close)
+    is_over = is_late or _was_down(context, one, mark)
+    if drain.hooks:
+        identity = f"{member.name}-{tag_values.format_time(started)}"
+        calls = tuple(
+            _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
+            for hook in drain.hooks
+        )
+        return _by_hooks(context, mark, calls, deadline, is_over=is_over)
+    if is_over or not pools.has_any:
+        return DrainState()
+    if context.now < deadline:
+        words = pools.refused or "existing connections get time to end"
+        return DrainState(Blocked(Prevented.DRAINING, words, until=deadline))
+    is_stuck = pools.refused and not is_down
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_stuck else None)
+
+
+def _by_hooks(
+    context: PlanningContext,
+    mark: Mark,
+    calls: tuple[HookCall, ...],
+    deadline: datetime,
+    *,
+    is_over: bool,
+) -> DrainState:
+    """Only answers of this pass count, because a VM may have got new work since an earlier one."""
+    answers = {call: hook_answers.last_answer(context.memory, call) for call in calls}
+    if mark.action is Action.DRAIN and all(map(hook_answers.is_done, answers.values())):
+        return DrainState()
+    for call, answer in answers.items():
+        words = hook_answers.describe(call, answer)
+        if answer and answer.result is HookResult.UNDEFINED:
+            return DrainState(Blocked(Prevented.DRAIN_STUCK, words), calls=calls)
+        is_done = hook_answers.is_done(answer)
+        is_dead = context.now >= deadline and context.health[call.member] is Answer.NO
+        is_excused = is_over or (
+            is_dead and answer is not None and answer.result is HookResult.FAILED
+        )
+        if hook_answers.is_current(answer, context.now) and (is_excused or is_done):
+            continue
+        if context.now >= deadline and answer and not (is_over or answer.result is HookResult.DONE):
+            return DrainState(
+                Blocked(Prevented.DRAIN_STUCK, f"the drain is overdue: {words}"), calls=calls
+            )
+        until = deadline if context.now < deadline and not is_over else None
+        return DrainState(Blocked(Prevented.DRAINING, words, until=until), calls=calls)
+    return DrainState(calls=calls)
+
+
+def restoring(context: PlanningContext, member: Member, reason: Reason) -> DrainState:
+    """Return how far a VM is back in service. Its hooks come first, so that it gets no connections before it is ready."""
+    # The edit that ends the drain may have removed its hooks from the spec.
+    called = (
+        one.call.hook
+        for one in context.memory.hook_answers
+        if one.call.member == member.name
+        and one.result is not HookResult.UNDEFINED
+        and one.call.phase is not HookPhase.ADMIT
+    )
+    hooks = dict.fromkeys((*(context.fleet.drain.hooks if context.fleet.drain else ()), *called))
+    calls = tuple(
+        _call(context, member, hook, HookPhase.CANCEL, f"{member.name}-cancel") for hook in hooks
+    )
+    if calls and is_off(member.instance, context.now):
+        return DrainState(Blocked(Prevented.SWITCHED_OFF, "its drain is undone when it runs again"))
+    for call in calls:
+        answer = hook_answers.last_answer(context.memory, call)
+        if answer is None or answer.result is not HookResult.DONE:
+            is_stuck = answer is not None and answer.result is not HookResult.PENDING
+            words = hook_answers.describe(call, answer)
+            return DrainState(
+                Blocked(Prevented.DRAIN_STUCK if is_stuck else Prevented.DRAINING, words),
+                calls=calls,
+            )
+    pools = _pools(context, member, enabled=True)
+    if pools.to_change:
+        step = Traffic(
+            member.name, pools.to_change, stops=False, reason=reason, why="its drain is undone"
+        )
+        return DrainState(Blocked(Prevented.DRAINING, "new connections are being allowed"), step)
+    if pools.unread:
+        return DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    is_down = any(
+        pool.enabled.get(member.name) is False for pool in context.observed.backend_pools.values()
+    )
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_down else None)
+
+
+def _call(
+    context: PlanningContext,
+    member: Member,
+    hook: str,
+    phase: HookPhase,
+    identity: str,
+    deadline: datetime | None = None,
+) -> HookCall:
+    pool = context.pools.get(member.name)
+    return HookCall(
+        hook,
+        phase,
+        identity,
+        member.name,
+        pool.name if pool else member.pool or "",
+        deadline=deadline,
+        slot=slot_key(context.fleet, member.instance),
+    )
+
+
+def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools:
+    """Compare the backend pools of a VM with what they should do: those of its template, and others that it is found in."""
+    known, pool = context.observed.backend_pools, context.pools.get(member.name)
+    template = member.template or (pool.template if pool else None)
+    ids = [one.lower() for one in backend_pools_in(template)] if template else []
+    ids += [key for key, found in known.items() if member.name in found.enabled and key not in ids]
+    to_change: list[str] = []
+    unread = refused = ""
+    has_any = False
+    for key in ids:
+        found, name = known.get(key), f"backend pool {key.rpartition('/')[2]}"
+        failure = failure_of(context.memory, key, Action.DRAIN)
+        if found is None or (found.error and not found.is_lasting):
+            unread = f"{name} could not be read" + (f": {found.error}" if found else "")
+        elif found.error:
+            refused = f"{name} cannot be read: {found.error}"
+        elif found.enabled.get(member.name, enabled) is not enabled:
+            if failure and failure.until > context.now:
+                refused = f"{name} cannot be changed: {failure.detail}"
+            else:
+                to_change.append(key)
+        has_any |= found is None or bool(found.error) or member.name in found.enabled
+    return _Pools(tuple(to_change), unread, refused, has_any)

@@ -1,0 +1,150 @@
+"""Planned maintenance of Azure's hosts, and when that or an operation of the spec is finished on a VM."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption.budget import restarts_with_substitute
+from controller.core.disruption.candidate import Candidate, Effect, begun
+from controller.core.model.availability import Answer, Phase, classify, serves
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.protection import disruption_blockers
+from controller.core.rollout.failures import grace_period, progress_deadline
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+
+_PATCH_TIME = timedelta(hours=4)
+"""Azure installs patches for this long at most."""
+_AGAIN_AFTER = timedelta(days=1)
+
+
+def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs whose host Azure will maintain, so that it happens within the budget and the windows."""
+    if not context.fleet.update.is_given:
+        return
+    marks = {one.name: mark for one, mark in begun(context, Reason.MAINTENANCE)}
+    for member in context.by_phase.staying:
+        mark, offered = marks.get(member.name), is_offered(context, member)
+        if not (mark or offered) or member.adopted:
+            continue
+        why = "Azure has planned a maintenance of its host"
+        found = Candidate(
+            member, Reason.MAINTENANCE, why, Action.PERFORM_MAINTENANCE, is_scheduled=True
+        )
+        if mark is None or mark.acted_at is None:
+            if offered and not is_irreplaceable(context, member):
+                yield unless_voter_missing(context, unless_broken(context, found))
+        elif running := unfinished(context, found, mark):
+            yield running
+        elif offered and context.now < mark.acted_at + _AGAIN_AFTER:
+            again = Blocked(
+                Prevented.COOLDOWN,
+                "Azure still offers it after one attempt",
+                until=mark.acted_at + _AGAIN_AFTER,
+            )
+            yield replace(found, serves_again=True).hindered(again, Effect.RESTS)
+
+
+def is_irreplaceable(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is the only one of its pool, and no other would be created to serve while it is restarted."""
+    pool = context.pools[member.name]
+    return pool.replicas == 1 and not restarts_with_substitute(context.fleet)
+
+
+def is_offered(context: PlanningContext, member: Member) -> bool:
+    """Whether Azure lets the owner of a VM start the maintenance now."""
+    until = member.instance.maintenance_until
+    return until is not None and until > context.now
+
+
+def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Candidate | None:
+    """Return the candidate while its action is in progress, or its VM has not served since; otherwise None."""
+    member = candidate.member
+    if not is_unfinished(context, member, mark):
+        return None
+    if not _is_overdue(context, member, mark):
+        return candidate
+    words = f"it has not served since the action {mark.action}; repair or replace it"
+    return candidate.hindered(
+        Blocked(Prevented.NOT_SERVING, words), Effect.RESTS, needs_person=True
+    )
+
+
+def is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
+    """Whether the action of a mark is in progress, or its VM has not served since."""
+    if mark.is_in_progress(member.instance, context.now):
+        return True
+    # A failed or missing extension has nothing to do with the action.
+    is_back = context.health[member.name] is not Answer.NO and (
+        classify(member.instance, context.now) is Phase.DEGRADED
+        or serves(member.instance, context.now) is Answer.YES
+    )
+    is_back = is_back or context.health[member.name] is Answer.YES
+    return not is_back and not disruption_blockers.is_off_on_purpose(context, member)
+
+
+def _is_overdue(context: PlanningContext, member: Member, mark: Mark) -> bool:
+    if mark.acted_at is None:
+        return False
+    if mark.action is not Action.INSTALL_PATCHES:
+        return context.now >= mark.acted_at + progress_deadline(context.fleet)
+    # The reboot comes at the end, so the time to start counts from there.
+    is_down = not member.instance.is_patching and context.health[member.name] is not Answer.YES
+    since = max(mark.acted_at, context.since(member)) if is_down else mark.acted_at + _PATCH_TIME
+    return context.now >= since + progress_deadline(context.fleet)
+
+
+def unless_broken(context: PlanningContext, candidate: Candidate) -> Candidate:
+    """Stop at the first VM that does not come back, because the action would probably break the others, too."""
+    return candidate.hindered(
+        _broken(context).get(candidate.action), Effect.HALTS, needs_person=True
+    )
+
+
+def unless_voter_missing(context: PlanningContext, candidate: Candidate) -> Candidate:
+    """Keep a voter in service while another one has been missing for long. It then takes no place from a rollout or a repair."""
+    missing = _missing_voter(context)
+    if missing is None or context.health[candidate.member.name] is Answer.NO:
+        return candidate
+    words = f"{missing.name} does not serve, so no other voter is taken out of service"
+    needs_person = context.fleet.repair is None or disruption_blockers.is_off_on_purpose(
+        context, missing
+    )
+    return candidate.hindered(
+        Blocked(Prevented.QUORUM, words), Effect.HALTS, needs_person=needs_person
+    )
+
+
+@once_per_context
+def _missing_voter(context: PlanningContext) -> Member | None:
+    fleet = context.fleet
+    if fleet.quorum is None or restarts_with_substitute(fleet):
+        return None
+    for one in context.by_phase.staying:
+        is_down = context.health[one.name] is Answer.NO and one.name not in context.marks
+        if disruption_blockers.is_off_on_purpose(context, one) or (
+            is_down and context.now >= context.since(one) + grace_period(fleet)
+        ):
+            return one
+    return None
+
+
+@once_per_context
+def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
+    return {
+        mark.action: Blocked(
+            Prevented.NOT_SERVING, f"{one.name} has not served since the action {mark.action}"
+        )
+        for reason in (Reason.OPERATION, Reason.MAINTENANCE)
+        for one, mark in begun(context, reason)
+        if _is_overdue(context, one, mark) and is_unfinished(context, one, mark)
+    }

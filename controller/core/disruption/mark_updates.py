@@ -1,0 +1,218 @@
+"""Decides about the marks on which no work continues, and returns all of them to the tag."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption import actions, drain, marking, operations, times
+from controller.core.disruption.candidate import Candidate, Effect, present_marks
+from controller.core.disruption.marks import Mark, format_marks, key_of, read_marks
+from controller.core.model import tag_values, tags
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Operate
+from controller.core.protection.disruption_blockers import LASTING
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.outcome import Outcomes
+    from controller.core.disruption.work import Work
+    from controller.core.model.observed import Member
+
+_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
+
+
+def update_marks(outcomes: Outcomes) -> None:
+    """Add the new values of the tags with marks, operations and the pace to the plan."""
+    context, draft = outcomes.context, outcomes.draft
+    selection = marking.select(context)
+    # A scale-in may delete a VM that was to be replaced or restarted.
+    decided = {*outcomes.marks, *(one.name for one in draft.deleted)}
+    new = [one for one in selection.new if one.member.name not in decided]
+    for one in new:
+        outcomes.add(one, _new_mark(context, one), Stage.MARKED)
+    for one, obstacle in selection.pending:
+        if one.member.name not in decided:
+            _wait(outcomes, one, obstacle)
+    for work in selection.resting:
+        if work.member.name not in decided:
+            _rest(outcomes, work)
+    if context.observed.locks is None:
+        waiting = [(one.instance, one.waits) for one in draft.disruptions if one.waits]
+        draft.blocked += [
+            replace(waits, instance=name)
+            for name, waits in waiting
+            if waits.reason is Prevented.LOCKS_UNREADABLE
+        ]
+        return
+    _end_others(outcomes)
+    actions.undo_refused_updates(outcomes)
+    if any(one.stage is Stage.RESTORING and not one.needs_person for one in draft.disruptions):
+        # A surplus VM is kept only until that VM is back.
+        draft.blocked = [
+            replace(one, optional=True) if one.reason is Prevented.AVAILABILITY else one
+            for one in draft.blocked
+        ]
+    marks = _all_marks(outcomes)
+    text = format_marks(marks)
+    draft.leaving = None if text == tag_values.read(context.observed, tags.LEAVING) else text
+    requested = {
+        step.instance
+        for step in draft.steps
+        if type(step) is Operate and step.reason is Reason.OPERATION
+    }
+    records = {
+        tags.OPERATIONS: operations.new_tag_value(context, requested),
+        tags.DISRUPTIONS: times.new_tag_value(context, sum(one.is_scheduled for one in new), marks),
+    }
+    draft.records |= {
+        name: text
+        for name, text in records.items()
+        if text != tag_values.read(context.observed, name)
+    }
+
+
+def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
+    """Undo the drains of these VMs, and leave all other marks as they are."""
+    context = outcomes.context
+    for member in members:
+        _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), context.marks[member.name])
+    changed = {context.marks[name].key: mark for name, mark in outcomes.marks.items()}
+    marks = (changed.get(one.key, one) for one in read_marks(context.observed))
+    text = format_marks(filter(None, marks))
+    outcomes.draft.leaving = (
+        None if text == tag_values.read(context.observed, tags.LEAVING) else text
+    )
+
+
+def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
+    """A drain continues for the same reason, as between the attempts of a repair. Any other is undone until it is needed."""
+    before = present_marks(context).get(one.member.name) or Mark(key_of(one.member), None)
+    before = before if before.reason is one.reason else before.undrained()
+    return replace(
+        before, reason=one.reason, waits=False, action=one.action, sent=0, acted_at=None, unknown=""
+    )
+
+
+def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
+    """Record why a VM waits. Its drain is undone, and its mark is kept only if that cannot be found again."""
+    context, name = outcomes.context, one.member.name
+    mark = present_marks(context).get(name)
+    if one.reason is Reason.ASKED and one.effect is Effect.FORBIDS and obstacle.instance:
+        outcomes.draft.blocked.append(obstacle)
+    elif (
+        obstacle.reason in LASTING
+        and obstacle.instance
+        and one.reason in {Reason.DRIFTED, Reason.UNHEALTHY, Reason.OPERATION}
+    ):
+        outcomes.draft.blocked.append(replace(obstacle, optional=True))
+    if mark and mark.reason is one.reason and one.reason in _REPAIRS and mark.acted_at:
+        outcomes.add(one, mark, Stage.PENDING, obstacle)
+    elif mark and mark.reason is one.reason and _is_remembered(one, obstacle):
+        waiting = replace(mark, waits=True)
+        if mark.waits and mark.drained_at and one.effect < Effect.FORBIDS:
+            outcomes.add(one, waiting, Stage.PENDING, obstacle)
+        else:
+            outcomes.restore(one, waiting, Stage.PENDING, obstacle)
+    elif mark and mark.has_no_traffic:
+        _end(outcomes, one, mark)
+    else:
+        # Another process may have the template, and would write the mark again.
+        is_kept = obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(mark)
+        outcomes.add(one, mark if is_kept else None, Stage.PENDING, obstacle)
+
+
+def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:
+    """Whether only the mark says what to do: a person has asked for it, or a repair would begin with its first action again."""
+    return one.reason is Reason.ASKED or (
+        one.reason in _REPAIRS and obstacle.reason is Prevented.REFUSED
+    )
+
+
+def _rest(outcomes: Outcomes, work: Work) -> None:
+    one, mark = work.candidate, work.mark
+    if one.serves_again or mark.restoring:
+        outcomes.restore(one, mark, Stage.RESTING, one.obstacle)
+    elif mark.action is Action.DRAIN:
+        mark, state = drain.draining(outcomes.context, one, mark)
+        outcomes.carry_out(state)
+        outcomes.add(
+            one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits or one.obstacle
+        )
+    else:
+        outcomes.add(one, mark, Stage.RESTING, one.obstacle)
+
+
+def _end(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
+    """Restore the traffic of a VM, and only then remove its mark."""
+    ended = mark.ended()
+    if ended is None or ended.reason is not Reason.DRAIN_ENDED:
+        outcomes.marks[one.member.name] = ended
+        return
+    back = Candidate(one.member, Reason.DRAIN_ENDED, "it no longer has to be drained", Action.DRAIN)
+    if not mark.restoring:
+        outcomes.add(back, ended, Stage.RESTORING)
+    elif drain.restoring(outcomes.context, one.member, back.reason).waits is None:
+        outcomes.marks[one.member.name] = None
+    else:
+        outcomes.restore(back, ended, Stage.RESTORING, None)
+
+
+def _end_others(outcomes: Outcomes) -> None:
+    """End the marks whose reason no longer exists."""
+    context = outcomes.context
+    deleted = {one.name for one in outcomes.draft.deleted}
+    for member in (*context.by_phase.staying, *context.by_phase.outside) if context.marks else ():
+        mark = present_marks(context).get(member.name)
+        if mark and mark.reason is Reason.ASKED and member.name not in context.pools:
+            # Its pool may only be lost in a merge.
+            outcomes.marks.setdefault(member.name, mark)
+        elif mark and member.name not in outcomes.marks and member.name not in deleted:
+            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), mark)
+
+
+def _of_other_vms(context: PlanningContext) -> dict[str, Mark | None]:
+    """Return the keys of all marks, with those of newer versions and those that a VM without its tags needs when it gets them back."""
+    marks = read_marks(context.observed)
+    untagged = [one for one in context.observed.members if not one.owned] if marks else []
+    keys = {key for one in untagged for key in (key_of(one), one.name.lower())}
+    keys -= {key_of(one) for one in context.observed.owned} if keys else set()
+
+    def is_kept(mark: Mark) -> bool:
+        is_needed = mark.has_no_traffic or mark.reason is Reason.ASKED
+        return mark.reason is None or (is_needed and mark.key in keys)
+
+    return {one.key: one if is_kept(one) else None for one in marks}
+
+
+def _all_marks(outcomes: Outcomes) -> list[Mark]:
+    """Return the marks in the order of the tag, then the new ones.
+
+    VMs that have failed or are being deleted keep what must not be lost if they come back.
+    """
+    context = outcomes.context
+    found = _of_other_vms(context)
+    deleted = {one.name for one in outcomes.draft.deleted}
+    failed = {one.name for one in context.by_phase.failed}
+    for name, mark in present_marks(context).items():
+        is_kept = (
+            mark.has_no_traffic
+            or name in deleted
+            or (mark.reason is Reason.ASKED and name in failed)
+        )
+        found[mark.key] = mark if is_kept else None
+    keys = {
+        one.name: key_of(one)
+        for one in context.observed.owned
+        if one.name in outcomes.marks and one.name in context.marks
+    }
+    for name, new in outcomes.marks.items():
+        if new is not None:
+            found[new.key] = new
+        elif name in keys:
+            found[keys[name]] = None
+    return [mark for mark in found.values() if mark]

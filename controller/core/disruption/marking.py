@@ -1,0 +1,161 @@
+"""Gives the places in the budget to candidates. Work on a VM begins when an observation has shown its mark."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption.budget import budget_of, fleet_budget
+from controller.core.disruption.candidate import Effect, present_marks
+from controller.core.disruption.causes import URGENCY, find_candidates
+from controller.core.disruption.order import in_order, state_rank
+from controller.core.disruption.places import Places
+from controller.core.disruption.work import (
+    Work,
+    has_substitutes,
+    is_committed,
+    is_overdue,
+    needs_substitute,
+)
+from controller.core.model.reasons import Blocked, Reason
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.model.observed import Member
+
+
+@dataclass(slots=True)
+class Selection:
+    """The candidates of one pass.
+
+    Attributes:
+        active: Work that continues, in the order in which VMs may be taken out of service.
+        new: Candidates that are marked in this pass.
+        pending: Candidates that wait, each with the reason.
+        resting: Marks that only record something.
+    """
+
+    active: list[Work] = field(default_factory=list)
+    new: list[Candidate] = field(default_factory=list)
+    pending: list[tuple[Candidate, Blocked]] = field(default_factory=list)
+    resting: list[Work] = field(default_factory=list)
+
+
+@once_per_context
+def select(context: PlanningContext) -> Selection:
+    """Decide which work continues, which begins, and which waits."""
+    candidates, marks = find_candidates(context), present_marks(context)
+    found = Selection()
+    if not candidates:
+        return found
+    in_line: list[Member] = []
+    for name, one in candidates.items():
+        has_begun = one.has_begun(marks.get(name))
+        if one.effect is Effect.RESTS and name in marks:
+            found.resting.append(Work(one, marks[name]))
+        elif one.obstacle and (one.effect >= Effect.FORBIDS or not has_begun):
+            found.pending.append((one, one.obstacle))
+        else:
+            in_line.append(one.member)
+    places = Places(context)
+    for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
+        one, mark = candidates[member.name], marks.get(member.name)
+        work = Work(one, mark) if mark and one.has_begun(mark) else None
+        obstacle = places.take(one, work)
+        if (
+            obstacle
+            and work
+            and has_substitutes(context, context.pools[member.name])
+            and places.take_substitute(one)
+        ):
+            # It keeps its mark, or a scale-in would delete it or its substitute now.
+            found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))
+        elif obstacle:
+            found.pending.append((one, obstacle))
+        elif work:
+            found.active.append(work)
+        else:
+            found.new.append(one)
+    return found
+
+
+def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
+    """A VM in a worse state, or a person's request, takes the place of one that is not yet out of service."""
+    mark = present_marks(context).get(one.member.name)
+    has_begun = one.has_begun(mark)
+    # The next attempt of a repair continues the previous one.
+    continues = mark is not None and is_committed(mark) and (has_begun or mark.reason is one.reason)
+    # A VM that is closed for its last job keeps its successor, or it would take new jobs after each eviction of another.
+    is_behind_closed = continues and one.is_imminent and bool(context.fleet.scale_in.idle_metric)
+    return (
+        not (continues and has_begun),
+        state_rank(context, one.member),
+        not continues,
+        is_behind_closed,
+        one.reason is not Reason.ASKED and not one.is_imminent,
+        one.effect is Effect.HALTS,
+        not has_begun,
+        not (mark and mark.restoring),
+        URGENCY[one.reason],
+    )
+
+
+def substituted(context: PlanningContext) -> dict[str, Reason]:
+    """Return the VMs that do not count towards their pools, with the reason: as many as may exist in addition.
+
+    If a pool has too many VMs, these are also the ones that a scale-in would otherwise delete in addition.
+    """
+    selection, fleet = select(context), context.fleet
+    if fleet.identity or not (selection.active or selection.new):
+        return {}
+    counted = (one for one in context.by_phase.staying if one.name not in context.lost)
+    surplus = Counter(context.pools[one.name].name for one in counted)
+    surplus -= Counter({pool.name: pool.replicas for pool in fleet.pools})
+    room: Counter[str | None] = Counter(
+        {one.name: budget_of(fleet, one).surge for one in fleet.pools}
+    )
+    room[None] = fleet_budget(fleet).surge
+    works = [
+        one
+        for one in selection.active
+        if needs_substitute(context, one.candidate.reason, one.mark.action)
+    ]
+    found: dict[str, Reason] = {}
+    others: list[Work] = []
+    for work in works:
+        pool, is_extra = context.pools[work.member.name].name, is_overdue(context, work.mark)
+        if surplus[pool] > 0 or is_extra:
+            found[work.member.name] = work.candidate.reason
+            surplus[pool] -= 1
+            room.subtract(() if is_extra else (pool, None))
+        elif work.candidate.effect < Effect.HALTS and work.mark.acted_at is None:
+            others.append(work)
+    for work in others:
+        pool = context.pools[work.member.name].name
+        if min(room[pool], room[None]) > 0:
+            found[work.member.name] = work.candidate.reason
+            room.subtract((pool, None))
+    return found | _taking_over(context, surplus)
+
+
+def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, Reason]:
+    """Return newly marked VMs that get the substitutes of VMs whose marks end, so that no scale-in deletes these in between."""
+    selection = select(context)
+    active = {one.member.name for one in selection.active}
+    ending = Counter(
+        context.pools[name].name
+        for name, mark in context.marks.items()
+        if name not in active and name in context.pools and not mark.waits
+        if needs_substitute(context, mark.reason, mark.action) or mark.reason is Reason.DRAIN_ENDED
+    )
+    left = ending & surplus
+    found: dict[str, Reason] = {}
+    for one in selection.new:
+        pool = context.pools[one.member.name].name
+        if left[pool] > 0 and needs_substitute(context, one.reason, one.action):
+            found[one.member.name] = one.reason
+            left[pool] -= 1
+    return found

@@ -1,0 +1,313 @@
+"""The VMs to replace, drain or restart, as recorded in a tag of the scale set: ``41a 57A db1:a 58u/r@hu2x1+hu2x3``.
+
+Each entry has the serial number of a VM, or its name if it has none, and the letter of the reason. A capital letter is a
+request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
+first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
+
+Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
+VMs at a time than allowed.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values
+from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.core.model.serials import serial_of
+from controller.core.model.tags import LEAVING
+from controller.spec.values import Action
+from providers.base import Health, ProvisioningState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from providers.base import Instance
+
+SETTLE_TIME = timedelta(minutes=2)
+"""For this long after a request, a VM may be shown as it was before."""
+
+_REASONS = {
+    "a": Reason.ASKED,
+    "u": Reason.UNHEALTHY,
+    "t": Reason.STOPPED,
+    "f": Reason.FAILED,
+    "o": Reason.OPERATION,
+    "m": Reason.MAINTENANCE,
+    "d": Reason.DRIFTED,
+    "e": Reason.EXPIRED,
+    "p": Reason.MISPLACED,
+    "s": Reason.SPOT_RETURN,
+    "n": Reason.EVICTION_NOTICE,
+    "i": Reason.SCALE_IN,
+    "c": Reason.DRAIN_ENDED,
+}
+_ACTIONS = {
+    "": Action.REPLACE,
+    "r": Action.RESTART,
+    "d": Action.REDEPLOY,
+    "m": Action.PERFORM_MAINTENANCE,
+    "p": Action.INSTALL_PATCHES,
+    "u": Action.UPDATE,
+    "i": Action.REIMAGE,
+    "t": Action.START,
+    "s": Action.STOP,
+    "o": Action.DEALLOCATE,
+    "x": Action.DRAIN,
+}
+_LETTERS = {value: letter for letter, value in (*_REASONS.items(), *_ACTIONS.items())}
+_ENTRY = re.compile(
+    r"(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
+    r"(?:/(?P<action>[a-z])(?P<sent>\d{0,2}))?"
+    rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
+)
+_BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
+_SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
+
+
+@dataclass(frozen=True, slots=True)
+class Mark:
+    """What is to be done with a VM, and how far that is.
+
+    Attributes:
+        key: The serial number of the VM, or its name in lower case.
+        reason: None for entries of newer versions, which have no effect and are written again as ``unknown``.
+        waits: It is only requested.
+        action: What is done.
+        sent: How many requests of a change in place were accepted.
+        drained_at: When its drain began.
+        is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
+        stays_drained: A person drained it before the action was requested, so it stays drained afterwards.
+        restoring: Its drain is being undone.
+        acted_at: When the action was requested. It is written before the request, which is therefore never repeated.
+        unknown: The entry of a newer version.
+    """
+
+    key: str
+    reason: Reason | None
+    waits: bool = False
+    action: Action = Action.REPLACE
+    sent: int = 0
+    drained_at: datetime | None = None
+    is_provisional: bool = False
+    stays_drained: bool = False
+    restoring: bool = False
+    acted_at: datetime | None = None
+    unknown: str = ""
+
+    @property
+    def text(self) -> str:
+        """The entry in the tag."""
+        if self.reason is None:
+            return self.unknown
+        letter, action = _LETTERS[self.reason], _LETTERS[self.action]
+        parts = (
+            self.key if self.key.isdecimal() else f"{self.key}:",
+            letter.upper() if self.waits else letter,
+            f"/{action}{self.sent or ''}" if action else "",
+            f"@{tag_values.format_time(self.drained_at)}"
+            if self.drained_at
+            else "-" * self.restoring,
+            "~" * (self.is_provisional and self.drained_at is not None),
+            "!" * self.stays_drained,
+            f"+{tag_values.format_time(self.acted_at)}" if self.acted_at else "",
+        )
+        return "".join(parts)
+
+    @property
+    def has_no_traffic(self) -> bool:
+        """Whether the VM may have been taken out of service."""
+        return self.drained_at is not None or self.restoring
+
+    @property
+    def is_by_person(self) -> bool:
+        """Whether a person has asked that the VM is switched off or drained, and stays so."""
+        is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
+        return self.reason is Reason.ASKED and is_lasting
+
+    def draining(self, now: datetime) -> Mark:
+        """Return the mark with which a drain begins, unless one has begun."""
+        if self.drained_at is not None:
+            return self
+        return replace(
+            self, drained_at=tag_values.next_minute(now), is_provisional=True, restoring=False
+        )
+
+    def undrained(self) -> Mark:
+        """Return the mark with which a drain is undone, if one has begun."""
+        if self.stays_drained:
+            return self
+        return replace(self, drained_at=None, restoring=self.has_no_traffic)
+
+    def ended(self) -> Mark | None:
+        """Return what is left of a mark whose reason has ended: nothing, unless traffic must be restored."""
+        if self.stays_drained:
+            drain = Mark(self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at)
+            return replace(drain, is_provisional=self.is_provisional)
+        return Mark(self.key, Reason.DRAIN_ENDED, restoring=True) if self.has_no_traffic else None
+
+    def is_in_progress(self, instance: Instance, now: datetime) -> bool:
+        """Whether the action was requested and may not be complete."""
+        if self.acted_at is None:
+            return False
+        return now < self.acted_at + SETTLE_TIME or is_busy(instance)
+
+
+def is_busy(instance: Instance) -> bool:
+    """Whether Azure is changing a VM."""
+    return instance.provisioning_state in _BUSY or instance.is_patching
+
+
+def hides_health(instance: Instance) -> bool:
+    """Whether a VM may restart for patches, or Azure does not show its health while it changes the VM."""
+    is_hidden = instance.health is Health.UNKNOWN and bool(instance.extensions)
+    return instance.is_patching or (is_hidden and is_busy(instance))
+
+
+def key_of(member: Member) -> str:
+    """Return the key of a VM. The name of an adopted one may contain a number that another VM has."""
+    serial = None if member.adopted else serial_of(member.name)
+    return member.name.lower() if serial is None else str(serial)
+
+
+@lru_cache(maxsize=64)
+def parse_marks(value: str | None) -> tuple[Mark, ...]:
+    """Parse the tag. Entries that no version can have written are left out."""
+    found: dict[str, Mark] = {}
+    for entry in filter(None, map(_ENTRY.fullmatch, (value or "").split())):
+        key = str(int(entry["serial"])) if entry["serial"] else entry["name"].lower()
+        found.setdefault(key, _mark(key, entry))
+    return tuple(found.values())
+
+
+def _mark(key: str, entry: re.Match[str]) -> Mark:
+    reason, action = _REASONS.get(entry["reason"].lower()), _ACTIONS.get(entry["action"] or "")
+    if reason is None or action is None:
+        return Mark(key, None, unknown=entry[0])
+    return Mark(
+        key=key,
+        reason=reason,
+        waits=entry["reason"].isupper(),
+        action=action,
+        sent=int(entry["sent"] or 0),
+        drained_at=tag_values.parse_time(entry["drained"]),
+        is_provisional=bool(entry["provisional"]),
+        stays_drained=bool(entry["stays"]),
+        restoring=bool(entry["restoring"]),
+        acted_at=tag_values.parse_time(entry["acted"]),
+    )
+
+
+def format_marks(marks: Iterable[Mark]) -> str:
+    """Return the value of the tag; empty without marks."""
+    return " ".join(mark.text for mark in marks)
+
+
+def read_marks(observed: Observed) -> tuple[Mark, ...]:
+    """Return the marks on the scale set."""
+    now = observed.observed_at
+    return tuple(
+        replace(
+            mark,
+            drained_at=tag_values.not_later(mark.drained_at, now),
+            acted_at=tag_values.not_later(mark.acted_at, now),
+        )
+        for mark in parse_marks(tag_values.read(observed, LEAVING))
+    )
+
+
+def marks_by_name(observed: Observed) -> dict[str, Mark]:
+    """Return the marks of the managed VMs that exist, by the name of the VM, in the order of the tag.
+
+    If the scale set has lost its tags, each VM without traffic gets a mark that undoes its drain.
+    """
+    marks = read_marks(observed)
+    if not marks and observed.serials is None and (lost := without_traffic(observed)):
+        return {
+            one.name: Mark(key_of(one), Reason.DRAIN_ENDED, restoring=True)
+            for one in observed.owned
+            if one.name in lost
+        }
+    names = {key_of(one): one.name for one in observed.owned} if marks else {}
+    return {names[mark.key]: mark for mark in marks if mark.reason and mark.key in names}
+
+
+def out_of_service(observed: Observed) -> frozenset[str]:
+    """Return the VMs that do not serve whatever Azure shows of them: they are drained, or are being restarted."""
+    marks = marks_by_name(observed)
+    instances = {one.name: one.instance for one in observed.owned} if marks else {}
+    disrupted = (
+        name
+        for name, mark in marks.items()
+        if mark.has_no_traffic
+        or (
+            mark.action is not Action.UPDATE
+            and mark.is_in_progress(instances[name], observed.observed_at)
+        )
+    )
+    return frozenset((*disrupted, *without_traffic(observed)))
+
+
+def without_traffic(observed: Observed) -> frozenset[str]:
+    """Return the VMs to which one of the backend pools that were read sends no new connections."""
+    pools = observed.backend_pools.values()
+    return frozenset(name for pool in pools for name, is_on in pool.enabled.items() if not is_on)
+
+
+def request(
+    marks: Sequence[Mark], members: Iterable[Member], action: Action = Action.REPLACE
+) -> tuple[Mark, ...]:
+    """Add a person's request for an action on VMs. It takes the place of other marks, and continues their drains."""
+    found = {mark.key: mark for mark in marks}
+    for key in map(key_of, members):
+        before = found.get(key, Mark(key, None, waits=True))
+        is_repeated = (before.reason, before.action) == (Reason.ASKED, action)
+        if is_repeated and (before.acted_at is None or before.is_by_person):
+            continue
+        # What has begun keeps its place in the budget only if it is continued.
+        continues = before.action is action and before.acted_at is None
+        was_drained = before.action is Action.DRAIN and before.drained_at is not None
+        found[key] = Mark(
+            key,
+            Reason.ASKED,
+            waits=before.waits or not continues or before.reason is Reason.SCALE_IN,
+            action=action,
+            drained_at=before.drained_at,
+            is_provisional=before.is_provisional,
+            stays_drained=(was_drained or before.stays_drained) and action is not Action.DRAIN,
+            restoring=before.restoring,
+        )
+    return tuple(found.values())
+
+
+def withdraw(marks: Sequence[Mark], members: Iterable[Member]) -> tuple[Mark, ...]:
+    """Remove the marks of VMs, also of those on which work has begun."""
+    keys = {key_of(one) for one in members}
+    return tuple(filter(None, (mark.ended() if mark.key in keys else mark for mark in marks)))
+
+
+def withdrawn(plan: Plan, fresh: Observed) -> frozenset[str]:
+    """Return the VMs that a plan replaces although the scale set no longer says so."""
+    named = {
+        name
+        for name, mark in marks_by_name(fresh).items()
+        if mark.reason in REPLACEMENTS and mark.action is Action.REPLACE and not mark.waits
+    }
+    victims = (one for step in plan.deletes if step.reason in REPLACEMENTS for one in step.victims)
+    return frozenset(one.instance for one in victims if one.instance not in named)
+
+
+def with_progress(value: str, sent: Iterable[Member]) -> str:
+    """Return the value of the tag after Azure has accepted one more request of the change in place of these VMs."""
+    keys = {key_of(one) for one in sent}
+    return format_marks(
+        replace(mark, sent=mark.sent + 1) if mark.key in keys else mark
+        for mark in parse_marks(value)
+    )

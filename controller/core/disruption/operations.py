@@ -1,0 +1,184 @@
+"""``spec.operations``: actions that are taken once on each VM, in the order of the spec and of the serial numbers.
+
+A VM that is protected, off or busy with something else is passed over, and gets the operation later.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import maintenance
+from controller.core.disruption.budget import fleet_budget
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.operations_record import (
+    Reach,
+    format_operations,
+    key_of_operation,
+    read_operations,
+)
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import serial_of
+from controller.core.protection import disruption_blockers
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+    from controller.spec.values import FleetOperation
+
+MAX_PASSED = 20
+"""How many VMs can be passed over at a time. The tag has to list them."""
+
+_LATER = Blocked(Prevented.BUDGET, "VMs with a lower number come first")
+_TOO_MANY = Blocked(
+    Prevented.BUDGET, f"{MAX_PASSED} VMs with a lower number cannot get the operation now"
+)
+_ONLY_VM = Blocked(
+    Prevented.AVAILABILITY,
+    "no other VM would serve meanwhile; to allow that, set update.maxUnavailable to 1",
+)
+
+
+def find_operations(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs on which an operation of the spec is in progress, or is still to be made."""
+    requested = {
+        one.name: (one, mark) for one, mark in begun(context, Reason.OPERATION) if mark.acted_at
+    }
+    yield from filter(None, (_in_progress(context, one, mark) for one, mark in requested.values()))
+    places, passed, hindered = fleet_budget(context.fleet).total, 0, 0
+    for member, operation in _next_operations(context):
+        if member.name in requested:
+            continue
+        found = maintenance.unless_broken(
+            context, _candidate(member, operation.action, operation.id)
+        )
+        found = maintenance.unless_voter_missing(context, found)
+        has_begun = found.has_begun(present_marks(context).get(member.name))
+        obstacle = _obstacle(context, member, operation.action)
+        if obstacle:
+            found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
+        elif not has_begun and hindered > MAX_PASSED:
+            found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
+        elif not has_begun and (places <= 0 or passed > MAX_PASSED):
+            found = found.hindered(_LATER, Effect.DELAYS)
+        places -= obstacle is None
+        hindered += obstacle is not None
+        passed += 1
+        yield found
+
+
+def _candidate(member: Member, action: Action, name: str) -> Candidate:
+    why = f"spec.operations asks for it: {name}" if name else "spec.operations asked for it"
+    return Candidate(member, Reason.OPERATION, why, action, is_scheduled=True)
+
+
+def _in_progress(context: PlanningContext, member: Member, mark: Mark) -> Candidate | None:
+    asking = _asking(context, member, mark.action)
+    found = maintenance.unfinished(
+        context, _candidate(member, mark.action, asking[-1].id if asking else ""), mark
+    )
+    # Removing the operation from the spec ends the wait for a VM that it has broken.
+    return found if found and (asking or found.effect is Effect.NONE) else None
+
+
+def _asking(context: PlanningContext, member: Member, action: Action) -> list[FleetOperation]:
+    return [
+        one for one in context.fleet.operations if one.action is action and _includes(one, member)
+    ]
+
+
+def _includes(operation: FleetOperation, member: Member) -> bool:
+    names = operation.members
+    return not member.adopted and (
+        names is None or member.name.lower() in {name.lower() for name in names}
+    )
+
+
+def _obstacle(context: PlanningContext, member: Member, action: Action) -> Blocked | None:
+    """Return why a VM is passed over for now."""
+    found = disruption_blockers.protection(
+        context, member, action
+    ) or disruption_blockers.switched_off(context, member)
+    mark, phase = context.marks.get(member.name), classify(member.instance, context.now)
+    if found or phase is Phase.FAILED:
+        return found or Blocked(
+            Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name
+        )
+    if maintenance.is_irreplaceable(context, member):
+        return _ONLY_VM
+    is_busy = mark is not None and mark.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
+    if mark and mark.reason is Reason.MAINTENANCE and mark.acted_at and not mark.has_no_traffic:
+        # The mark stays for a day after the maintenance if Azure still offers it.
+        is_busy = maintenance.is_unfinished(context, member, mark)
+    return (
+        Blocked(Prevented.IN_PROGRESS, "other work on it comes first")
+        if is_busy or phase is Phase.CREATING
+        else None
+    )
+
+
+@once_per_context
+def _reach(context: PlanningContext) -> Mapping[str, Reach]:
+    """Return how far each operation of the spec is, by its key."""
+    recorded = read_operations(context.observed)
+    # A scale set that is new, or has lost its tags, has no VM that certainly needs an operation.
+    new = Reach(0, context.open_serials.serials.next - 1 if context.observed.serials else 0)
+    found = {key: recorded.get(key, new) for key in map(key_of_operation, context.fleet.operations)}
+    for member, mark in begun(context, Reason.OPERATION):
+        if mark.acted_at is None and context.marks[member.name].acted_at is not None:
+            serial = serial_of(member.name) or 0
+            keys = map(key_of_operation, reversed(_asking(context, member, mark.action)))
+            if key := next((key for key in keys if not found[key].is_needed(serial)), None):
+                found[key] = found[key].again(serial)
+    return found
+
+
+def _remaining(context: PlanningContext, operation: FleetOperation) -> list[Member]:
+    reach = _reach(context)[key_of_operation(operation)]
+    is_maintenance = operation.action is Action.PERFORM_MAINTENANCE
+    found = (
+        one
+        for one in (() if reach.is_complete else context.by_phase.staying)
+        if reach.is_needed(serial_of(one.name) or 0)
+        and _includes(operation, one)
+        and (not is_maintenance or maintenance.is_offered(context, one))
+    )
+    return sorted(found, key=lambda one: serial_of(one.name) or 0)
+
+
+@once_per_context
+def _next_operations(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
+    """Return each VM that needs an operation with the first that it needs, in the order in which they get it."""
+    found: dict[str, tuple[Member, FleetOperation]] = {}
+    for operation in context.fleet.operations:
+        for member in _remaining(context, operation):
+            found.setdefault(member.name, (member, operation))
+    return list(found.values())
+
+
+def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
+    """Return the value of the tag after the plan has requested the next operation of these VMs."""
+    entries = dict(_reach(context))
+    for operation in context.fleet.operations:
+        key = key_of_operation(operation)
+        remaining = {serial_of(one.name) or 0 for one in _remaining(context, operation)}
+        done = {
+            serial_of(one.name) or 0
+            for one, its in _next_operations(context)
+            if its is operation and one.name in requested
+        }
+        # VMs that are missing may only be missing in the list.
+        if done:
+            entries[key] = entries[key].after(done, remaining)
+        elif not remaining and len(context.by_phase.staying) >= context.fleet.replicas:
+            entries[key] = Reach()
+    # Other operations stay on record, so that undoing an edit neither repeats nor ends them.
+    others = {
+        key: one for key, one in read_operations(context.observed).items() if key not in entries
+    }
+    return format_operations(entries | others)

@@ -1,0 +1,49 @@
+"""The order in which VMs are replaced."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+_STATE_RANK = {Answer.NO: 0, Answer.UNKNOWN: 1, Answer.YES: 2}
+
+
+def state_rank(context: PlanningContext, member: Member) -> int:
+    """Rank a VM by whether it serves: the less the fleet would miss it, the lower."""
+    rank = _STATE_RANK[context.health[member.name]]
+    return min(rank, _STATE_RANK[Answer.UNKNOWN]) if member.name in context.unreached else rank
+
+
+def in_order(
+    context: PlanningContext,
+    members: Iterable[Member],
+    rank: Callable[[Member], tuple[int, ...]] = lambda _: (),
+) -> Iterator[Member]:
+    """Yield VMs by their rank, then by whether they serve, then evenly from all domains, the oldest first.
+
+    If old VMs are deleted before new ones serve, those of one domain follow each other: only one may lack VMs at a time.
+    """
+    left = context.domains(context.by_phase.staying)
+    groups: dict[tuple[int, ...], dict[str, list[Member]]] = {}
+    for one in sorted(members, key=lambda one: one.name, reverse=True):
+        group = groups.setdefault((*rank(one), state_rank(context, one)), {})
+        group.setdefault(context.topology.domain_of(one), []).append(one)
+    by_domain = context.fleet.update.max_surge.number == 0
+    for _, domains in sorted(groups.items(), key=lambda group: group[0]):
+        while domains:
+            # The fullest domain comes first, so that the spread stays even when several are replaced together.
+            name = min(
+                domains,
+                key=lambda name: (name,) if by_domain else (-left[name], domains[name][-1].name),
+            )
+            yield domains[name].pop()
+            left[name] -= 1
+            if not domains[name]:
+                del domains[name]

@@ -1,0 +1,216 @@
+"""VMs that a rollout changes, new VMs that have failed, and VMs that are too old."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+from datetime import timedelta
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.order import in_order
+from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.tags import REPLACES
+from controller.core.rollout import advance, failures, in_place, members, sources, steps
+from controller.core.rollout.progress import Pause, State
+from controller.spec.values import Action, ReplacePolicy
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Pool
+
+_EXPIRY_SPREAD = 0.2
+"""VMs expire up to a fifth earlier, so that those which were created together are not replaced together."""
+
+_PAUSES = {
+    Pause.ASKED: "it is paused",
+    Pause.FAILED: "it is paused, because new VMs have failed",
+    Pause.TEMPLATE_UNKNOWN: "it is paused, because new VMs have failed and the earlier template is not stored here",
+    Pause.IMAGE_MISSING: "it is paused, because new VMs have failed and the earlier image no longer exists",
+    Pause.NEEDS_REPLACEMENT: "it is paused, because Azure refused a change in place; set update.replace to Always",
+    Pause.ROLLBACK_FAILED: "the rollback is paused, because VMs with the earlier template have failed, too",
+}
+_NEVER = Blocked(
+    Prevented.NEEDS_REPLACEMENT, "only a new VM can get this change, and update.replace is Never"
+)
+_NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
+
+
+def pause_of(progress: Progress | None) -> Blocked | None:
+    """Say that a rollout is paused, and why; None if it is not."""
+    return (
+        Blocked(Prevented.PAUSED, _PAUSES[progress.pause]) if progress and progress.pause else None
+    )
+
+
+def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs that rollouts change, now or later."""
+    for pool, progress in advance.running(context):
+        if members.outdated(context, pool, progress):
+            yield from _of_pool(context, pool, progress)
+    old = {one.name for one in advance.all_outdated(context)}
+    for member, mark in begun(context, Reason.DRIFTED):
+        is_late = mark.acted_at and context.now >= mark.acted_at + failures.progress_deadline(
+            context.fleet
+        )
+        if (
+            member.name not in old
+            and mark.is_in_progress(member.instance, context.now)
+            and not is_late
+        ):
+            yield Candidate(member, Reason.DRIFTED, "it was updated in place", Action.UPDATE)
+
+
+def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[Candidate]:
+    old = members.outdated(context, pool, progress)
+    may_begin, skipped = (
+        _within_step(context, pool, progress, old),
+        steps.skipped(context, pool, progress),
+    )
+    is_rollback = progress.state is State.ROLLED_BACK
+    why = "its template was rolled back" if is_rollback else "its template or size is outdated"
+    restarted = (
+        f"version {progress.image} of its image is rolled out"
+        if progress.is_followed
+        else "`rollout restart` asked for it"
+    )
+    common = _obstacle(context, pool, progress)
+    is_never = context.fleet.update.replace is ReplacePolicy.NEVER
+    for member in old:
+        action = in_place.action_for(context, pool, progress, member)
+        if action is Action.UPDATE and not is_never and _has_substitute(context, member):
+            action = Action.REPLACE
+        is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
+        is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
+        its_why = restarted if is_restarted else why
+        found = Candidate(member, Reason.DRIFTED, its_why, action, is_scheduled=is_scheduled)
+        if is_never and action is Action.REPLACE:
+            found = found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
+        if common:
+            found = found.hindered(common[0], common[1], needs_person=common[2])
+        if member.name not in may_begin and not common:
+            is_last = skipped.get(member.name) is steps.AFTER_THE_OTHERS
+            found = found.hindered(steps.AFTER_THE_OTHERS if is_last else _NEXT_STEP, Effect.HALTS)
+        yield found
+
+
+def _has_substitute(context: PlanningContext, member: Member) -> bool:
+    """Whether the replacement of a VM has created another one, for example by a process that lacks the earlier template."""
+    mark = context.marks.get(member.name)
+    if mark is None or mark.reason is not Reason.DRIFTED or mark.action is not Action.REPLACE:
+        return False
+    return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.staying)
+
+
+def _within_step(
+    context: PlanningContext, pool: Pool, progress: Progress, old: Sequence[Member]
+) -> set[str]:
+    """Return as many VMs as the step allows, first those that are out of service, then the marked ones."""
+    count, skipped = (
+        steps.may_change(context, pool, progress),
+        steps.skipped(context, pool, progress),
+    )
+    if count >= len(old):
+        return {one.name for one in old if one.name not in skipped}
+    changing = {
+        name: mark.drained_at is not None or mark.acted_at is not None
+        for name, mark in present_marks(context).items()
+        if not mark.waits
+        and mark.reason in REPLACEMENTS
+        and mark.action in {Action.REPLACE, Action.UPDATE}
+    }
+    others = [one for one in old if one.name not in skipped]
+
+    def rank(one: Member) -> tuple[bool, ...]:
+        is_down = _is_long_unhealthy(context, one) or one.name in context.unreached
+        return not changing.get(one.name), not is_down, one.name not in changing
+
+    ordered = in_order(context, others, rank)
+    return {one.name for one in islice(ordered, count)}
+
+
+def _obstacle(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> tuple[Blocked, Effect, bool] | None:
+    """Return what keeps all outdated VMs of a pool, its effect, and whether a person must act."""
+    if progress.waits and not progress.pause:
+        return progress.waits, Effect.HALTS, False
+    if paused := pause_of(progress):
+        effect = Effect.FORBIDS if progress.pause is Pause.NEEDS_REPLACEMENT else Effect.DELAYS
+        return paused, effect, progress.pause is not Pause.ASKED
+    is_rollback = progress.state is State.ROLLED_BACK
+    if context.observed.versions_error or members.wanted_version(context, pool, progress) is None:
+        return sources.unknown_template(context), Effect.HALTS, is_rollback
+    if is_rollback and failures.rollback_obstacle(context, progress):
+        words = "the image of the earlier template no longer exists; edit the template"
+        return Blocked(Prevented.TEMPLATE_UNKNOWN, words), Effect.HALTS, True
+    broken = not_serving(context, pool, progress)
+    return (broken, Effect.DELAYS, False) if broken else None
+
+
+def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
+    """Return that a new VM has started and does not serve, and when it counts as failed; None if all serve or start."""
+    for one in members.updated(context, pool, progress):
+        if context.health[one.name] is Answer.YES or not members.is_new(one, progress):
+            continue
+        phase = classify(one.instance, context.now)
+        is_deallocated = phase is Phase.STOPPED and failures.is_excused(context, one)
+        if phase not in {Phase.CREATING, Phase.RUNNING} and not is_deallocated:
+            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
+            words = f"{one.name} has the {which} template and does not serve"
+            until = failures.failing(context, pool, progress).get(one.name)
+            return Blocked(Prevented.NOT_SERVING, words, until=until)
+    return None
+
+
+def _is_long_unhealthy(context: PlanningContext, member: Member) -> bool:
+    if context.health[member.name] is not Answer.NO:
+        return False
+    return context.now >= context.since(member) + failures.grace_period(context.fleet)
+
+
+def find_failed(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the new VMs of rollouts that have failed. While a rollout is paused, they are kept for a person to look at."""
+    for pool, progress in advance.running(context):
+        due = {} if progress.pause else failures.failing(context, pool, progress)
+        for member in members.updated(context, pool, progress) if due else ():
+            has_failed = member.name in due and due[member.name] <= context.now
+            if has_failed and failures.is_replaceable(context, progress, member):
+                yield Candidate(member, Reason.FAILED, "it is new and has not served in time")
+
+
+def find_expired(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs that are older than ``update.expireAfterDays`` allows."""
+    days = context.fleet.update.expire_after_days
+    for member in context.by_phase.staying if days else ():
+        end = expires_at(member, days or 0)
+        if end and end <= context.now and not member.adopted:
+            why = f"it is older than update.expireAfterDays ({days}) allows"
+            found = Candidate(member, Reason.EXPIRED, why, is_scheduled=True)
+            yield after_rollout(context, found)
+
+
+def expires_at(member: Member, days: int) -> datetime | None:
+    """Return when a VM expires; None if its age is unknown."""
+    share = int.from_bytes(hashlib.sha256(member.name.encode()).digest()[:2]) / 2**16
+    created = member.instance.created_at
+    return created + timedelta(days=days) * (1 - _EXPIRY_SPREAD * share) if created else None
+
+
+def after_rollout(context: PlanningContext, candidate: Candidate) -> Candidate:
+    """Delay a replacement that can wait while the template of its pool is not proven, or its rollouts are paused."""
+    progress = advance.advance(context).get(context.pools[candidate.member.name].name)
+    if paused := pause_of(progress):
+        return candidate.hindered(replace(paused, detail="rollouts are paused"), Effect.DELAYS)
+    if progress and steps.present_step(context.fleet, progress):
+        return candidate.hindered(
+            Blocked(Prevented.ROLLOUT_STEP, "a rollout is running"), Effect.DELAYS
+        )
+    return candidate

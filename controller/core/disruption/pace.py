@@ -1,0 +1,116 @@
+"""When VMs were last disrupted on schedule, as recorded in a tag of the scale set: ``hu2x0:2 hu2x5:1 !hu2w1``.
+
+Each entry has the end of a period of five minutes, and how many VMs were marked in it. The entry with ``!`` is when a VM that
+rebalancing needed could not be created. Entries such as ``?41:hu2w1`` say since when a VM has not served; a process writes them in its
+first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails. Entries such as ``^2:hu2w1`` say
+since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
+ended in a period.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values
+from controller.core.model.tags import DISRUPTIONS
+
+if TYPE_CHECKING:
+    from controller.core.model.observed import Observed
+
+HOUR = timedelta(hours=1)
+_PERIOD_MINUTES = 5
+_PERIOD = re.compile(rf"({tag_values.TIME}):(\d{{1,4}})")
+_NOTICED = re.compile(rf"\*{_PERIOD.pattern}")
+MAX_NOT_SERVING = 8
+_NOT_SERVING = re.compile(rf"\?(\d{{1,8}}):({tag_values.TIME})")
+_RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
+_REFUSAL = re.compile(rf"!({tag_values.TIME})")
+
+_Periods = tuple[tuple[datetime, int], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """The content of the tag.
+
+    Attributes:
+        periods: How many VMs were marked on schedule in each period of the last hour.
+        refused_at: When rebalancing last found no capacity.
+        not_serving: Since when VMs have not served.
+        noticed: How many VMs were replaced for an eviction notice in each period of the last hour.
+        recovered: Since when zones work again whose VMs have substitutes.
+    """
+
+    periods: _Periods = ()
+    refused_at: datetime | None = None
+    not_serving: tuple[tuple[int, datetime], ...] = ()
+    noticed: _Periods = ()
+    recovered: tuple[tuple[str, datetime], ...] = ()
+
+    @property
+    def count(self) -> int:
+        """The number of VMs that were marked in the last hour."""
+        return sum(number for _, number in self.periods)
+
+    @property
+    def text(self) -> str:
+        """The value of the tag."""
+        entries = [f"{tag_values.format_time(end)}:{number}" for end, number in self.periods]
+        refusal = [f"!{tag_values.format_time(self.refused_at)}"] if self.refused_at else []
+        down = (f"?{serial}:{tag_values.format_time(since)}" for serial, since in self.not_serving)
+        noticed = (f"*{tag_values.format_time(end)}:{number}" for end, number in self.noticed)
+        zones = (f"^{zone}:{tag_values.format_time(since)}" for zone, since in self.recovered)
+        return " ".join((*entries, *refusal, *down, *noticed, *zones))
+
+    def with_marks(self, number: int, now: datetime) -> Pace:
+        """Count VMs that are marked now."""
+        return replace(self, periods=_with_more(self.periods, number, now))
+
+    def with_noticed(self, number: int, now: datetime) -> Pace:
+        """Count VMs whose replacement for an eviction notice ends now."""
+        return replace(self, noticed=_with_more(self.noticed, number, now))
+
+    def next_free(self, now: datetime) -> datetime:
+        """Return when the oldest period no longer counts."""
+        return min((end for end, _ in self.periods), default=now) + HOUR
+
+
+def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
+    end = tag_values.next_minute(now)
+    end += timedelta(minutes=-end.minute % _PERIOD_MINUTES)
+    return tuple(sorted((Counter(dict(periods)) + Counter({end: number})).items()))
+
+
+def _last_hour(pattern: re.Pattern[str], entries: list[str], now: datetime) -> _Periods:
+    periods: Counter[datetime] = Counter()
+    for entry in filter(None, map(pattern.fullmatch, entries)):
+        end = tag_values.parse_time(entry[1]) or now
+        # Periods far in the future were written with a wrong clock.
+        if now - HOUR < end < now + HOUR:
+            periods[end] += int(entry[2])
+    return tuple(sorted(periods.items()))
+
+
+def read_pace(observed: Observed) -> Pace:
+    """Read the tag, without periods that ended more than an hour ago."""
+    now, entries = observed.observed_at, tag_values.read(observed, DISRUPTIONS).split()
+    if not entries:
+        return Pace()
+    refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
+    refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
+    down = tuple((int(serial), since) for serial, since in _times(_NOT_SERVING, entries, now))
+    periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
+    return Pace(periods, refused_at, down, noticed, _times(_RECOVERED, entries, now))
+
+
+def _times(
+    pattern: re.Pattern[str], entries: list[str], now: datetime
+) -> tuple[tuple[str, datetime], ...]:
+    found = filter(None, map(pattern.fullmatch, entries))
+    return tuple(
+        (one[1], tag_values.not_later(tag_values.parse_time(one[2]), now) or now) for one in found
+    )

@@ -1,0 +1,228 @@
+"""The places for marked VMs that are left: in the budget, in the tag, and in this hour."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.budget import budget_of, fleet_budget
+from controller.core.disruption.candidate import Effect
+from controller.core.disruption.drain import must_be_idle
+from controller.core.disruption.marks import format_marks, key_of, read_marks
+from controller.core.disruption.pace import read_pace
+from controller.core.disruption.work import (
+    Work,
+    has_substitutes,
+    is_committed,
+    is_overdue,
+    needs_substitute,
+)
+from controller.core.model import tag_values, tags
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+_OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
+_OTHER_TAGS = 16
+"""How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
+_OTHER_LISTS = (
+    tags.ROLLOUT,
+    tags.REPLICAS,
+    tags.WARM,
+    tags.WAVE,
+    tags.IMAGES,
+    tags.QUARANTINE,
+    tags.COST,
+    tags.NAMING,
+    tags.GONE,
+)
+_FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
+_STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
+_SURPLUS_FIRST = Blocked(Prevented.BUDGET, "a surplus VM is deleted first, to keep the spread")
+_NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
+_NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
+
+
+def _is_marked(context: PlanningContext, pool: Pool) -> bool:
+    return any(
+        context.pools.get(name) is pool and needs_substitute(context, mark.reason, mark.action)
+        for name, mark in context.marks.items()
+        if not mark.waits
+    )
+
+
+def _waits_for_job(context: PlanningContext, work: Work) -> bool:
+    """Whether a VM is closed for new work, and keeps its place until it is idle."""
+    is_closed = is_committed(work.mark) and work.mark.acted_at is None
+    return is_closed and must_be_idle(context, work.candidate, work.mark)
+
+
+def tag_room(context: PlanningContext) -> int:
+    """Return how many characters the marks may have. The entries at the ends of its parts leave some unused."""
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    own = {
+        name.lower()
+        for name in (*found, *context.fleet.tags)
+        if not name.lower().startswith("evenkeel-")
+    }
+    lists = sum(
+        len(tag_values.split(tag_values.read(context.observed, name))) for name in _OTHER_LISTS
+    )
+    parts = max(1, min(tag_values.MAX_PARTS, tags.TAG_LIMIT - len(own) - _OTHER_TAGS - lists))
+    return parts * tags.VALUE_LIMIT - (parts - 1) * 80
+
+
+def full_length(context: PlanningContext, member: Member, action: Action) -> int:
+    """Return how many characters the mark of a VM can get, with the space after it."""
+    is_drained = context.fleet.drain is not None or action is Action.DRAIN
+    return len(key_of(member)) + 3 + 7 * is_drained + 10 * (action is not Action.REPLACE)
+
+
+def used_length(context: PlanningContext) -> int:
+    """Return how many characters the present marks can get."""
+    members = {one.name: one for one in context.observed.owned}
+    unknown = format_marks(mark for mark in read_marks(context.observed) if mark.reason is None)
+    return len(unknown) + sum(
+        len(mark.text) + 1 if mark.waits else full_length(context, members[name], mark.action)
+        for name, mark in context.marks.items()
+    )
+
+
+class Places:
+    """The places that are left in the budget, in the tag, and in this hour."""
+
+    def __init__(self, context: PlanningContext) -> None:
+        fleet = context.fleet
+        self._context = context
+        self._left: Counter[str | None] = Counter(
+            {one.name: budget_of(fleet, one).total for one in fleet.pools}
+        )
+        self._left[None] = fleet_budget(fleet).total
+        self._closed: Counter[str | None] = Counter()
+        self._starting = Counter(context.pools[one.name].name for one in context.by_phase.creating)
+        self._surplus = context.surplus()
+        self._substitutes = Counter(
+            {
+                one.name: self._surplus[one.name]
+                for one in fleet.pools
+                if self._surplus[one.name]
+                and has_substitutes(context, one)
+                and _is_marked(context, one)
+            }
+        )
+        self._characters = tag_room(context) - used_length(context)
+        self._pace = read_pace(context.observed)
+
+    def take(self, one: Candidate, work: Work | None) -> Blocked | None:
+        """Give a place to a candidate, or return why it gets none."""
+        pool = self._context.pools[one.member.name].name
+        is_free = one.action in _OUTSIDE_BUDGET and one.reason is Reason.ASKED
+        if work and is_overdue(self._context, work.mark):
+            self._surplus[pool] -= 1
+            self._substitutes[pool] = max(0, self._substitutes[pool] - 1)
+            return None
+        obstacle = (
+            None
+            if is_free or (work and is_committed(work.mark))
+            else self._in_budget(one, pool, work)
+        )
+        if obstacle is None and work is None:
+            obstacle = self._begin(one, pool)
+        if obstacle is None and not is_free:
+            self._left.subtract((pool, None))
+            if work:
+                self.take_substitute(one)
+            if work and _waits_for_job(self._context, work):
+                self._closed.update((pool, None))
+        return obstacle
+
+    def take_substitute(self, one: Candidate) -> bool:
+        """Count a surplus VM of the pool as the substitute of a marked one, and return whether there is one."""
+        pool = self._context.pools[one.member.name].name
+        has_one = self._surplus[pool] > 0 and needs_substitute(
+            self._context, one.reason, one.action
+        )
+        self._surplus[pool] -= has_one
+        return has_one
+
+    def _in_budget(self, one: Candidate, pool: str, work: Work | None) -> Blocked | None:
+        if work and self._context.observed.locks is None:
+            return None
+        if one.effect is Effect.HALTS:
+            return one.obstacle
+        if one.is_imminent and self._closed[None]:
+            # A job can take hours, and an eviction does not wait. The surge and the floor still apply.
+            left = self._left + self._closed
+            return None if left[pool] and left[None] else _FULL
+        is_full = min(self._left[pool], self._left[None]) <= 0
+        return _FULL if is_full or self._lacks_surge(one, pool) else None
+
+    def _lacks_surge(self, one: Candidate, pool: str) -> bool:
+        """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""
+        if self._substitutes[pool] or not needs_substitute(self._context, one.reason, one.action):
+            return False
+        budget = fleet_budget(self._context.fleet)
+        return not budget.missing and self._substitutes.total() >= budget.surge
+
+    def _begin(self, one: Candidate, pool: str) -> Blocked | None:
+        context = self._context
+        if context.observed.locks is None:
+            return _NO_LOCKS
+        # No availability floor protects VMs that do not serve, so the budget counts their successors until these have started.
+        is_unprotected = (
+            one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES
+        )
+        if is_unprotected and self._left[pool] <= self._starting[pool]:
+            return _STARTING
+        if self._surplus[pool] > 0 and _leaves_gap(context, one):
+            return _SURPLUS_FIRST
+        before = context.marks.get(one.member.name)
+        length = full_length(context, one.member, one.action) - (
+            len(before.text) + 1 if before else 0
+        )
+        # The parts of the tag have some room to spare, so that one VM can always begin.
+        if length > self._characters and self._left[None] < fleet_budget(context.fleet).total:
+            return _NO_ROOM
+        if limited := self._per_hour(one):
+            return limited
+        self._characters -= length
+        return None
+
+    def _per_hour(self, one: Candidate) -> Blocked | None:
+        limit, now = self._context.fleet.update.per_hour, self._context.now
+        if limit is None or not one.is_scheduled:
+            return None
+        if self._pace.count >= limit:
+            words = f"update.perHour allows {limit} an hour"
+            return Blocked(Prevented.PER_HOUR, words, until=self._pace.next_free(now))
+        self._pace = self._pace.with_marks(1, now)
+        return None
+
+
+def _leaves_gap(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a surplus VM would take the place of this one, although it is in a fuller domain."""
+    member, pool = one.member, context.pools[one.member.name]
+    if not one.is_scheduled or one.action is not Action.REPLACE:
+        return False
+    counts, fullest = context.cached((_leaves_gap, pool.name), lambda: _with_surplus(context, pool))
+    return context.health[member.name] is Answer.YES and (
+        counts[context.topology.domain_of(member)] < fullest
+    )
+
+
+def _with_surplus(context: PlanningContext, pool: Pool) -> tuple[Mapping[str, int], int]:
+    """Count the VMs of a pool by domain, and in the fullest one from which a scale-in can delete one; 0 if it cannot."""
+    members = context.members_of(pool, context.by_phase.staying)
+    counts = Counter(context.topology.domain_of(one) for one in members)
+    if sum(context.health[one.name] is Answer.YES for one in members) <= pool.replicas:
+        return counts, 0
+    deletable = (one for one in members if context.blockers.may_delete(one.name))
+    return counts, max((counts[context.topology.domain_of(one)] for one in deletable), default=0)

@@ -1,0 +1,132 @@
+"""Puts drained VMs into quarantine, and deletes them when their time is over.
+
+A VM in quarantine is no member, so the planner creates another one as for any missing VM.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context import failed_deletions
+from controller.core.disruption.marks import key_of
+from controller.core.disruption.quarantine_record import (
+    MAX_VMS,
+    Entry,
+    format_entries,
+    parse_entries,
+    read_entries,
+)
+from controller.core.model import tag_values
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Blocked, Reason
+from controller.core.model.steps import Delete, Victim
+from controller.core.model.tags import QUARANTINE
+from controller.spec.values import Action
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+_LIST_LAG = timedelta(minutes=10)
+_LATE_START = timedelta(hours=1)
+
+
+def _entries(context: PlanningContext, draft: PlanDraft) -> dict[str, Entry]:
+    text = draft.records.get(QUARANTINE)
+    return read_entries(context.observed) if text is None else parse_entries(text)
+
+
+def keep_failed(context: PlanningContext, draft: PlanDraft, member: Member) -> bool:
+    """Put a failed and drained VM into quarantine instead of deleting it, and return whether that was done.
+
+    If too many are kept then, the time of the earliest ends.
+    """
+    wanted = context.fleet.repair.keep_failed if context.fleet.repair else None
+    entries = _entries(context, draft)
+    is_running = member.instance.power_state is PowerState.RUNNING
+    # A VM that is off was not drained, and would serve if somebody started it.
+    if wanted is None or member.adopted or not is_running or len(entries) >= MAX_VMS:
+        return False
+    until = tag_values.next_minute(context.now) + timedelta(hours=wanted.hours)
+    entries[key_of(member)] = Entry(key_of(member), until, has_failed=True)
+    kept = [one for one in entries.values() if one.has_failed and one.until > context.now]
+    for one in kept[: -wanted.members]:
+        entries[one.key] = replace(one, until=context.now)
+    draft.records[QUARANTINE] = format_entries(entries.values())
+    return True
+
+
+def advance(context: PlanningContext, draft: PlanDraft) -> None:
+    """Take the next step with each VM of the record."""
+    observed = context.observed
+    members = {key_of(one): one for one in observed.members if not one.adopted}
+    stored = read_entries(observed)
+    inside = {one.name for one in observed.quarantined}
+    kept: list[Entry] = []
+    victims: list[Victim] = []
+    for entry in _entries(context, draft).values():
+        member = members.get(entry.key)
+        if member is None:
+            # A list may lack a VM for a moment, and it must not come back as a member.
+            kept += [entry] * (not entry.is_draining and context.now < entry.until + _LIST_LAG)
+        elif entry.is_draining:
+            kept += filter(None, [_after_drain(context, draft, entry, member)])
+        else:
+            kept.append(entry)
+            # A time that this plan shortens counts only when the scale set shows it.
+            if (
+                member.name in inside
+                and entry == stored[entry.key]
+                and _is_due(context, draft, entry, member)
+            ):
+                victims.append(Victim(member.name, "its quarantine has ended"))
+    if victims:
+        draft.steps.append(Delete(Reason.QUARANTINE, tuple(victims), inferred=False))
+    text = format_entries(kept)
+    draft.records.pop(QUARANTINE, None)
+    if text != tag_values.read(observed, QUARANTINE):
+        draft.records[QUARANTINE] = text
+
+
+def _after_drain(
+    context: PlanningContext, draft: PlanDraft, entry: Entry, member: Member
+) -> Entry | None:
+    """The quarantine begins when the VM gets no new connections and its hooks are done. Another request for it ends it."""
+    mark = context.marks.get(member.name)
+    if mark is None or mark.reason is not Reason.ASKED or mark.action is not Action.DRAIN:
+        return None
+    work = next((one for one in draft.disruptions if one.instance == member.name), None)
+    has_hooks = bool(context.fleet.drain and context.fleet.drain.hooks)
+    # Existing connections can end during the quarantine.
+    only_waits = work and work.waits and work.waits.until and not has_hooks
+    is_drained = work and (
+        work.stage is Stage.RESTING or (work.stage is Stage.DRAINING and only_waits)
+    )
+    has_begun = mark.drained_at is not None and not mark.is_provisional
+    if not (has_begun and is_drained):
+        return entry
+    draft.notes.append(f"{member.name} is drained, and its quarantine begins")
+    # If no pass was made until its end, there is still time to extend it.
+    until = entry.until if entry.until > context.now else context.now + _LATE_START
+    return replace(entry, is_draining=False, until=until)
+
+
+def _is_due(context: PlanningContext, draft: PlanDraft, entry: Entry, member: Member) -> bool:
+    if entry.until > context.now:
+        why = " because it has failed" * entry.has_failed
+        end = f"{entry.until.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
+        draft.notes.append(f"{member.name} is in quarantine{why}, and is deleted at {end}")
+        return False
+    blocker = context.blockers.by_name.get(member.name)
+    blocked = (
+        Blocked(blocker.reason, blocker.detail, member.name, blocker.until)
+        if blocker
+        else failed_deletions.blocker(context, member.name)
+    )
+    if blocked:
+        draft.blocked.append(replace(blocked, optional=True))
+    return blocked is None

@@ -1,0 +1,120 @@
+"""What a pass has to read in addition while VMs are marked, or a rollout may need an earlier template or image."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import count_staying
+from controller.core.disruption import marks
+from controller.core.model.serials import member_name
+from controller.core.placement.network_preflight import backend_pools_in
+from controller.core.rollout import versions
+from controller.core.rollout.member_tags import differing_tags
+from controller.core.rollout.progress import State, key_of_pool, read_progress
+from controller.core.warm_pool import record
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.model.observed import Memory, Observed
+    from controller.spec.values import Fleet
+    from providers.base import Document
+
+STORE_RETRY_INTERVAL = timedelta(minutes=1)
+_LIST_LAG = timedelta(minutes=5)
+
+
+def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str, ...]:
+    """Return the VMs to read by name, because a list may show them as they were before a request, or not at all."""
+    found = marks.read_marks(observed)
+    members = {marks.key_of(one): one for one in observed.members} if found else {}
+    changing = [
+        members[mark.key].name
+        for mark in found
+        if mark.key in members
+        and mark.action is not Action.REPLACE
+        and not mark.waits
+        and not mark.is_by_person
+    ]
+    # The mark of a VM that no longer exists is removed. That must not happen to one that is only missing in the list.
+    unlisted = [
+        member_name(fleet.vm_prefix, int(mark.key)) if mark.key.isdecimal() else mark.key
+        for mark in found
+        if mark.reason
+        and mark.key not in members
+        and (mark.has_no_traffic or mark.action is not Action.REPLACE)
+    ]
+    recent = {
+        name for name, _, moment in memory.tagged if observed.observed_at - moment < _LIST_LAG
+    }
+    tagged = [
+        one.name for one in observed.owned if one.name in recent and differing_tags(fleet, one)
+    ]
+    return (*changing, *unlisted, *tagged, *record.names_to_read(fleet, observed))
+
+
+def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
+    """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
+    found = marks.read_marks(observed)
+    has_lost_tags = observed.exists and observed.serials is None
+    is_drained = any(mark.has_no_traffic for mark in found)
+    # A scale-in must know which VMs get no connections before it chooses others.
+    may_begin = len(observed.owned) > fleet.replicas or any(not mark.waits for mark in found)
+    if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):
+        return ()
+    templates = versions.known_templates(fleet, observed)
+    return tuple(
+        {one.lower(): one for template in templates for one in backend_pools_in(template)}.values()
+    )
+
+
+def is_store_due(observed: Observed, memory: Memory) -> bool:
+    """Whether to read the stored templates: once, and again while the scale set refers to one that this process lacks."""
+    if memory.versions is None or memory.versions_read_at is None:
+        return True
+    is_recent = abs(observed.observed_at - memory.versions_read_at) < STORE_RETRY_INTERVAL
+    return not is_recent and (
+        bool(memory.store_error) or versions.lacks_version(observed, memory.versions)
+    )
+
+
+def image_check_interval(observed: Observed, memory: Memory) -> timedelta:
+    """Return how long an image is known to exist: an hour, but a minute if a rollback may be near or creations are refused."""
+    is_rolling = any(one.state is State.ROLLING for one in read_progress(observed).values())
+    is_urgent = memory.unavailable or (is_rolling and memory.not_serving_since)
+    return timedelta(minutes=1 if is_urgent else 60)
+
+
+def images_to_check(fleet: Fleet, observed: Observed) -> dict[str, Document]:
+    """Return the images that new VMs may get in place of the one that the spec names, by their keys."""
+    return {versions.image_key(image): image for image in _images(fleet, observed)}
+
+
+def _images(fleet: Fleet, observed: Observed) -> Iterator[Document]:
+    recorded, present = (
+        read_progress(observed),
+        count_staying(fleet, observed, observed.observed_at),
+    )
+    has_marks = any(not mark.waits and not mark.is_by_person for mark in marks.read_marks(observed))
+    for pool in fleet.pools:
+        progress = recorded.get(key_of_pool(pool.name))
+        if progress is None:
+            continue
+        is_edited = not versions.has_digest(versions.version_of(pool), progress.target)
+        if not (
+            is_edited
+            or has_marks
+            or progress.state is State.ROLLING
+            or present[pool.name] < pool.replicas
+        ):
+            continue
+        is_over = progress.state in {State.IDLE, State.DONE} and not is_edited
+        for digest, version in (
+            (progress.target, progress.image),
+            (progress.good, progress.good_image),
+        ):
+            found = versions.find_version(observed.versions, digest)
+            if found and (not is_over or (version and digest == progress.target)):
+                yield versions.image_of(found.template, version)

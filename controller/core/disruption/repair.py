@@ -1,0 +1,205 @@
+"""Repair: if the spec has ``repair``, VMs that do not serve are restarted, redeployed and in the end replaced.
+
+Each attempt follows a grace period. The mark of the VM stores the latest one, so that a new process continues with the next.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import serial_of
+from controller.core.model.tags import REPLACES
+from controller.core.protection import limits
+from controller.core.rollout import advance, failures, members, outage
+from controller.core.rollout.progress import State
+from controller.spec.values import Action
+from providers.azure_errors import AllocationFailure, allocation_failure
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+
+SECOND_TRY = timedelta(hours=1)
+"""A VM that was created in place of another one is not replaced before this age: the cause is probably not the VM."""
+
+_AGAIN = {Action.START: "a start", Action.RESTART: "a restart", Action.REDEPLOY: "a redeployment"}
+_LEVEL = {Action.START: 0, Action.RESTART: 0, Action.REDEPLOY: 1, Action.REPLACE: 2}
+
+
+def find_unhealthy(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs that are unhealthy or have failed, and those on which an attempt was made a short while ago."""
+    if context.fleet.repair is None:
+        return
+    marks = {one.name: mark for one, mark in begun(context, Reason.UNHEALTHY)}
+    in_rollout = _left_to_rollouts(context)
+    for member in context.by_phase.staying:
+        mark = marks.get(member.name)
+        if mark is None and context.health[member.name] is not Answer.NO:
+            continue
+        if member.adopted or member.name in in_rollout:
+            continue
+        if _is_broken(context, member) and (actions := _actions(context, member)):
+            yield _with_limits(context, _next_attempt(context, member, mark, actions))
+        elif mark and (recent := _after_attempt(context, member, mark)):
+            yield recent
+
+
+def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
+    """Yield the VMs that have shut down, to start them once. Deallocated ones were switched off by a person."""
+    repair = context.fleet.repair
+    if repair is None or Action.RESTART not in repair.actions:
+        return
+    marks = present_marks(context)
+    for member in context.by_phase.staying:
+        mark = marks.get(member.name)
+        own = mark if mark and mark.reason is Reason.STOPPED else None
+        if member.instance.power_state is not PowerState.STOPPED or member.adopted:
+            if own and (recent := _after_attempt(context, member, own)):
+                yield recent
+        elif classify(member.instance, context.now) is Phase.STOPPED:
+            yield _start_once(context, member, own)
+
+
+def _start_once(context: PlanningContext, member: Member, mark: Mark | None) -> Candidate:
+    candidate = Candidate(member, Reason.STOPPED, "it has shut down", Action.START)
+    if mark is None or mark.acted_at is None:
+        return _with_limits(context, _in_grace(context, candidate, _due(context, member)))
+    if mark.is_in_progress(member.instance, context.now):
+        return candidate
+    words = "it was started once and is stopped again; start it, or replace it"
+    return candidate.hindered(
+        Blocked(Prevented.REPAIR_FAILED, words), Effect.RESTS, needs_person=True
+    )
+
+
+def _left_to_rollouts(context: PlanningContext) -> set[str]:
+    """Return the new VMs of running rollouts. If they fail, that is counted against their template."""
+    return {
+        one.name
+        for pool, progress in advance.running(context)
+        if progress.state is State.ROLLING and not progress.pause
+        for one in members.updated(context, pool, progress)
+        if members.was_created(one, progress)
+        and one.name in failures.failing(context, pool, progress)
+    }
+
+
+def _is_broken(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM runs and does not answer, or is off after a failed operation. Without a power state, its zone may have an outage."""
+    is_broken = classify(member.instance, context.now) in {Phase.UNHEALTHY, Phase.FAILED}
+    return is_broken and not depends_on_unknown_power(member.instance)
+
+
+def _actions(context: PlanningContext, member: Member) -> list[Action]:
+    """Return the actions of the spec as Azure allows them for a VM."""
+    wanted = context.fleet.repair.actions if context.fleet.repair else ()
+    power = member.instance.power_state
+    if power in {PowerState.RUNNING, PowerState.STARTING}:
+        return list(wanted)
+    failure = member.instance.failure
+    if failure and allocation_failure(failure.code) is not AllocationFailure.OTHER:
+        # Azure had no capacity to start it. Nothing is wrong with the VM, and a new one would get none either.
+        return [Action.START] * (Action.RESTART in wanted)
+    possible = (one for one in wanted if one is not Action.REDEPLOY or power is PowerState.STOPPED)
+    return [Action.START if one is Action.RESTART else one for one in possible]
+
+
+def _next_attempt(
+    context: PlanningContext, member: Member, mark: Mark | None, actions: Sequence[Action]
+) -> Candidate:
+    is_off = classify(member.instance, context.now) is Phase.FAILED
+    why = "it is off after a failed operation" if is_off else "it is unhealthy"
+    if mark is None or mark.action not in _LEVEL:
+        first = Candidate(member, Reason.UNHEALTHY, why, actions[0])
+        return _in_grace(context, first, _due(context, member))
+    tried = Candidate(member, Reason.UNHEALTHY, why, mark.action)
+    later = [one for one in actions if _LEVEL[one] >= _LEVEL[mark.action] + bool(mark.acted_at)]
+    if mark.acted_at is None:
+        return replace(tried, action=later[0] if later else actions[0])
+    due = max(_due(context, member), mark.acted_at + failures.grace_period(context.fleet))
+    if context.now < due:
+        return _in_grace(context, tried, due)
+    why = f"{why}, also after {_AGAIN[mark.action]}"
+    if later:
+        return replace(tried, action=later[0], why=why)
+    failed = Blocked(
+        Prevented.REPAIR_FAILED, "spec.repair has no further action; repair or replace it yourself"
+    )
+    return replace(tried, why=why).hindered(failed, Effect.RESTS, needs_person=True)
+
+
+def _after_attempt(context: PlanningContext, member: Member, mark: Mark) -> Candidate | None:
+    """Keep the mark of a VM that seems repaired for a while, so that the next action follows if it is not."""
+    if mark.acted_at is None or mark.reason is None:
+        return None
+    end = mark.acted_at + 2 * failures.grace_period(context.fleet)
+    candidate = Candidate(member, mark.reason, "it did not serve", mark.action)
+    is_over = context.now >= max(end, mark.acted_at + failures.progress_deadline(context.fleet))
+    if mark.is_in_progress(member.instance, context.now) and not is_over:
+        return candidate
+    if context.now >= end:
+        return None
+    watched = Blocked(
+        Prevented.GRACE_PERIOD, f"it is watched after {_AGAIN.get(mark.action)}", until=end
+    )
+    serves_again = context.health[member.name] is Answer.YES
+    return replace(candidate, serves_again=serves_again).hindered(watched, Effect.RESTS)
+
+
+def _due(context: PlanningContext, member: Member) -> datetime:
+    """Return the end of the grace period. It starts again after an outage, because VMs recover one after the other."""
+    since = context.since(member)
+    return max(since, outage.last_seen(context, member, "fleet") or since) + failures.grace_period(
+        context.fleet
+    )
+
+
+def _in_grace(context: PlanningContext, candidate: Candidate, due: datetime) -> Candidate:
+    waiting = Blocked(Prevented.GRACE_PERIOD, "it may still recover", until=due)
+    return candidate.hindered(waiting if context.now < due else None, Effect.DELAYS)
+
+
+def is_stopped_by_outage(context: PlanningContext) -> bool:
+    """Whether so many VMs are unhealthy that none is repaired."""
+    is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
+    return limits.is_meltdown(context.fleet, context.by_phase) and not is_overridden
+
+
+def _with_limits(context: PlanningContext, candidate: Candidate) -> Candidate:
+    member, guards = candidate.member, context.fleet.limits
+    domain = context.topology.domain_of(member)
+    if is_stopped_by_outage(context):
+        meltdown = Blocked(Prevented.MELTDOWN, limits.unhealthy_words(context))
+        return candidate.hindered(meltdown, Effect.HALTS)
+    if domain in outage.failing_domains(context):
+        suspect = Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, domain))
+        return candidate.hindered(suspect, Effect.HALTS)
+    if candidate.action is not Action.REPLACE:
+        return candidate
+    if guards.max_delete == 0 and not limits.overridden(guards, "maxDelete", context.now):
+        limit = Blocked(Prevented.MAX_DELETE, limits.max_delete_words(guards))
+        return candidate.hindered(limit, Effect.HALTS, needs_person=True)
+    return candidate.hindered(_too_young(context, member), Effect.HALTS)
+
+
+def _too_young(context: PlanningContext, member: Member) -> Blocked | None:
+    # If the old VM was deleted first, only the number shows that there was one.
+    is_later = (serial_of(member.name) or 0) > context.fleet.replicas
+    if REPLACES not in member.instance.tags and not is_later:
+        return None
+    created = member.instance.created_at
+    until = created + SECOND_TRY if created else None
+    words = "it was created less than an hour ago, so the cause is probably not the VM"
+    return (
+        None if until and until <= context.now else Blocked(Prevented.COOLDOWN, words, until=until)
+    )

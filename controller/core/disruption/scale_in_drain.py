@@ -1,0 +1,172 @@
+"""With ``drain``, the VMs that a scale-in has chosen are drained before they are deleted.
+
+They are marked outside the budget, and only after the approval that their deletion needs. The scale-in chooses again in each
+pass and prefers them; those that it no longer needs are put back into service.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption import drain, marking, places
+from controller.core.disruption.candidate import Candidate
+from controller.core.disruption.marks import Mark, key_of
+from controller.core.disruption.work import is_committed
+from controller.core.model.availability import Answer
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.outcome import Outcomes
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Approval
+
+_REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
+_NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
+_ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
+_RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
+
+
+def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
+    """Take the VMs that are not drained yet out of the deletions."""
+    context, draft = outcomes.context, outcomes.draft
+    if context.fleet.drain is None:
+        return
+    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
+    members = {one.name: one for one in draft.deleted}
+    candidates = [
+        Candidate(members[victim.instance], step.reason, victim.why)
+        for step in draft.steps
+        if isinstance(step, Delete) and step.reason in _REASONS and not is_unapproved
+        for victim in step.victims
+    ]
+    drainer = _Drainer(outcomes, _short_pools(context, members.keys()))
+    ordered = sorted(candidates, key=lambda one: _order(context, one.member.name))
+    kept = {one.member.name for one in ordered if not drainer.is_drained(one)}
+    if not kept:
+        return
+    steps = (
+        replace(step, victims=tuple(one for one in step.victims if one.instance not in kept))
+        if isinstance(step, Delete)
+        else step
+        for step in draft.steps
+    )
+    draft.steps = [step for step in steps if not isinstance(step, Delete) or step.victims]
+    draft.deleted = [one for one in draft.deleted if one.name not in kept]
+
+
+def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> None:
+    """Continue the requested drain of VMs whose pool is removed. No other rule acts on VMs without a pool."""
+    context = outcomes.context
+    for member in members:
+        mark = context.marks.get(member.name)
+        if mark and mark.reason is Reason.ASKED and mark.action is Action.DRAIN:
+            one = Candidate(member, Reason.ASKED, "its quarantine was requested", Action.DRAIN)
+            mark, state = drain.draining(context, one, mark)
+            outcomes.carry_out(state)
+            outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)
+
+
+def _order(context: PlanningContext, name: str) -> tuple[bool, bool]:
+    """Put marked VMs first, but broken voters before them: the majority was checked without those."""
+    is_doubtful = context.fleet.quorum is not None and context.health[name] is not Answer.YES
+    return not is_doubtful, name not in context.marks
+
+
+def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
+    """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back."""
+    staying = [one.name for one in context.by_phase.staying if one.name not in leaving]
+    drained = {name for name, mark in context.marks.items() if mark.has_no_traffic}
+    serving: Counter[str | None] = Counter()
+    returning: set[str | None] = set()
+    for name in (one for one in staying if context.serving[one] is Answer.YES):
+        where = (context.pools[name].name, None)
+        if name in drained:
+            returning.update(where)
+        else:
+            serving.update(where)
+    wanted: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
+    return {one for one in returning if serving[one] < wanted.get(one, context.fleet.replicas)}
+
+
+class _Drainer:
+    """Drains as many VMs as the tag has room for."""
+
+    def __init__(self, outcomes: Outcomes, short: Collection[str | None]) -> None:
+        context = outcomes.context
+        new = (
+            places.full_length(context, one.member, one.action)
+            for one in marking.select(context).new
+        )
+        self._outcomes = outcomes
+        self._short = short
+        self._characters = places.tag_room(context) - places.used_length(context) - sum(new)
+        self._voters = sum(
+            mark is not None and is_committed(mark) for mark in outcomes.marks.values()
+        )
+
+    def is_drained(self, one: Candidate) -> bool:
+        """Take the next step of the drain of a VM, and return whether it may be deleted."""
+        outcomes, context, member = self._outcomes, self._outcomes.context, one.member
+        before = context.marks.get(member.name)
+        if not drain.is_needed(context, member):
+            return True
+        if obstacle := self._obstacle(one, before):
+            if before is None or (obstacle is _RETURNING and before.reason is Reason.SCALE_IN):
+                outcomes.add(one, before, Stage.PENDING, obstacle)
+            else:
+                self._keep_request(one, before, obstacle)
+            return False
+        mark, state = Mark(key_of(member), Reason.SCALE_IN).draining(context.now), drain.BEGINNING
+        if before and before.drained_at:
+            by_person = before.action is Action.DRAIN or before.stays_drained
+            mark = replace(
+                mark,
+                drained_at=before.drained_at,
+                is_provisional=before.is_provisional,
+                stays_drained=by_person,
+            )
+            if before.reason is Reason.SCALE_IN:
+                mark, state = drain.draining(context, one, mark)
+        outcomes.carry_out(state)
+        outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
+        return state.waits is None
+
+    def _keep_request(self, one: Candidate, mark: Mark, obstacle: Blocked) -> None:
+        """Keep what a person has asked for while the VM waits, because the scale-in may yet choose another one."""
+        works = marking.select(self._outcomes.context).active
+        if mark.reason is not Reason.ASKED or all(
+            work.member.name != one.member.name for work in works
+        ):
+            return
+        if obstacle is _ONE_VOTER and mark.acted_at is None:
+            self._outcomes.restore(one, mark, Stage.PENDING, obstacle)
+        else:
+            self._outcomes.add(one, mark, Stage.PENDING, obstacle)
+
+    def _obstacle(self, one: Candidate, before: Mark | None) -> Blocked | None:
+        context = self._outcomes.context
+        if context.fleet.quorum and self._voters:
+            return _ONE_VOTER
+        pool = context.pools.get(one.member.name)
+        is_short = None in self._short or (pool is not None and pool.name in self._short)
+        is_out = before is not None and before.drained_at is not None and not before.is_provisional
+        if is_short and not is_out and context.health[one.member.name] is not Answer.NO:
+            return _RETURNING
+        length = (
+            0
+            if before and before.has_no_traffic
+            else places.full_length(context, one.member, one.action)
+        )
+        if length > max(0, self._characters):
+            return _NO_ROOM
+        self._characters -= length
+        self._voters += 1
+        return None

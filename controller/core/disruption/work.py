@@ -1,0 +1,72 @@
+"""Work on a marked VM: how far it is, and whether another VM serves in its place."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.budget import restarts_with_substitute
+from controller.core.model import tags
+from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+DRAIN_STUCK_AFTER = timedelta(hours=24)
+"""A drain that is overdue for this long no longer uses the budget."""
+
+
+@dataclass(frozen=True, slots=True)
+class Work:
+    """A candidate whose mark was observed."""
+
+    candidate: Candidate
+    mark: Mark
+
+    @property
+    def member(self) -> Member:
+        """The VM."""
+        return self.candidate.member
+
+
+def is_committed(mark: Mark) -> bool:
+    """Whether a VM was taken out of service or is being changed, so that the work keeps its place."""
+    return mark.acted_at is not None or (mark.drained_at is not None and not mark.stays_drained)
+
+
+def is_overdue(context: PlanningContext, mark: Mark) -> bool:
+    """Whether a drain has not ended a day after its deadline."""
+    drain = context.fleet.drain
+    if drain is None or mark.drained_at is None or mark.acted_at or mark.stays_drained:
+        return False
+    return (
+        context.now
+        >= mark.drained_at + timedelta(minutes=drain.timeout_minutes) + DRAIN_STUCK_AFTER
+    )
+
+
+def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
+
+    def find() -> bool:
+        members = context.members_of(pool, context.by_phase.staying)
+        return any(found.instance.tags.get(tags.REPLACES) in context.pools for found in members)
+
+    return context.cached((has_substitutes, pool.name), find)
+
+
+def needs_substitute(context: PlanningContext, reason: Reason | None, action: Action) -> bool:
+    """Whether another VM is created before a VM is taken out of service.
+
+    A restart needs none if the VM does not serve anyway, or a person has asked for it.
+    """
+    if action is Action.REPLACE:
+        return reason in REPLACEMENTS
+    is_planned = reason in {Reason.OPERATION, Reason.MAINTENANCE}
+    return is_planned and restarts_with_substitute(context.fleet)

@@ -1,1 +1,0 @@
-"""Hooks for VMs that no longer exist."""

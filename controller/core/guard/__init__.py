@@ -1,0 +1,291 @@
+"""Checks a finished plan against the safety rules before any of it is carried out.
+
+One broken rule stops the whole plan. The rules are written again here and use the observation alone: except for
+the reading of locks and tags no code is shared with the planner, so that one mistake cannot get past both.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.counts import with_counts
+from controller.core.guard import (
+    autoscale,
+    cleanup,
+    disruption,
+    migration,
+    numbers,
+    quorum,
+    stateful,
+    warm_pool,
+)
+from controller.core.guard import quarantine as guard_quarantine
+from controller.core.guard import workers as guard_workers
+from controller.core.guard import zone_loss as guard_zone_loss
+from controller.core.model.existing_set import as_it_exists
+from controller.core.model.reasons import Reason
+from controller.core.model.serials import OpenSerials, read_open_serials, serial_of
+from controller.core.model.steps import DeleteSet
+from controller.core.model.tags import HOLD, TOMBSTONE, parse_hold, parse_tombstone
+from controller.core.rollout.versions import known_templates
+from controller.spec.values import DeletionPolicy, Process
+from providers.azure_errors import AllocationFailure, allocation_failure
+from providers.base import PowerState, ProvisioningState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+    from providers.base import Instance
+
+
+def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> tuple[str, ...]:
+    """Describe each safety rule that the plan breaks. Empty if the plan may be carried out."""
+    fleet = with_counts(as_it_exists(fleet, observed.scale_set), observed)
+    serials = read_open_serials(fleet, observed)
+    others, for_others = guard_quarantine.for_members(fleet, observed, plan)
+    members, for_members = warm_pool.for_members(fleet, others, for_others)
+    victims = dict.fromkeys((*plan.victims, *for_members.victims))
+    return (
+        *_victims(fleet, observed, victims, serials, now),
+        *_deletions(observed, plan),
+        *_unknown_power_states(observed, plan),
+        *_names(observed, plan, serials),
+        *_places(fleet, plan),
+        *autoscale.check(fleet, observed, plan),
+        *numbers.check(fleet, members, for_members, now),
+        *warm_pool.check(fleet, others, for_others, now),
+        *guard_quarantine.check(fleet, observed, plan, now),
+        *guard_quarantine.check_scale_in(observed, for_members),
+        *_fleet_deletion(fleet, observed, plan, now),
+        *_suspensions(fleet, plan, now),
+        *_extensions(fleet, observed, plan),
+        *disruption.check(fleet, members, for_members),
+        *(guard_workers.deleted_disks(fleet, observed, plan) if plan.deletes else ()),
+        *_lost_jobs(fleet, members, for_members, now),
+        *guard_zone_loss.check(fleet, members, for_members),
+        *quorum.check(fleet, observed, plan),
+        *stateful.check(fleet, observed, plan),
+        *migration.check(fleet, observed, plan),
+        *cleanup.check(fleet, observed, plan, now),
+    )
+
+
+def _lost_jobs(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    if fleet.scale_in.idle_metric:
+        marks = disruption.read_marks(observed)
+        yield from guard_workers.lost_jobs(fleet, observed, plan, marks, now)
+
+
+def _victims(
+    fleet: Fleet, observed: Observed, names: Iterable[str], serials: OpenSerials, now: datetime
+) -> Iterator[str]:
+    """Each VM to be deleted was observed, belongs to the fleet, is not protected, and is surely created."""
+    by_name = {member.name: member for member in observed.members}
+    for name in names:
+        member = by_name.get(name)
+        if member is None:
+            yield f"{name} would be deleted but was not observed"
+        elif not member.owned:
+            yield f"{name} would be deleted but is not managed by this fleet"
+        else:
+            yield from _protection(fleet, observed, member, now)
+            if _may_still_be_created(name, serials):
+                yield f"{name} would be deleted while its creation may still be in progress"
+
+
+def _protection(fleet: Fleet, observed: Observed, member: Member, now: datetime) -> Iterator[str]:
+    """No hold, protection policy or lock applies to a VM that is deleted."""
+    name = member.name
+    by_spec = {held.lower(): hold for held, hold in fleet.holds.items()}
+    on_all = parse_hold(observed.scale_set.tags.get(HOLD)) if observed.scale_set else None
+    for hold in (member.hold, by_spec.get(name.lower()), on_all):
+        if hold and (hold.until is None or hold.until > now):
+            yield f"{name} would be deleted but is held by {hold.owner}"
+    if member.instance.protected:
+        yield f"{name} would be deleted but is protected from scale-in"
+    # Azure itself does not stop every such deletion: a batch deletion is a POST, which CanNotDelete does not cover.
+    resources = [fleet.ref.instance_id(name), fleet.ref.id, *member.instance.resources]
+    if _is_locked(observed, resources):
+        yield f"{name} would be deleted but is locked"
+
+
+def _may_still_be_created(name: str, serials: OpenSerials) -> bool:
+    # A creation request that arrives late would create the VM again after its deletion.
+    serial = serial_of(name)
+    is_open = serial is not None and serials.serials.floor <= serial < serials.serials.next
+    return is_open and not serials.can_close
+
+
+def _is_locked(observed: Observed, resources: Sequence[str]) -> bool:
+    """Whether a lock is on one of the resources, above it or below it."""
+    ids = [one.strip("/").lower() + "/" for one in resources]
+    scopes = [lock.scope.strip("/").lower() + "/" for lock in observed.locks or ()]
+    return any(one.startswith(scope) or scope.startswith(one) for scope in scopes for one in ids)
+
+
+def _deletions(observed: Observed, plan: Plan) -> Iterator[str]:
+    """VMs are deleted only if the locks are known, by name, and once."""
+    if plan.victims and observed.locks is None:
+        yield "VMs would be deleted although the locks could not be read"
+    for name, times in Counter(plan.victims).items():
+        if times > 1:
+            yield f"{name} would be deleted {times} times"
+    # Azure could take an empty list of names for all VMs.
+    if any(not step.victims for step in plan.deletes):
+        yield "a deletion has no VM names"
+
+
+def _unknown_power_states(observed: Observed, plan: Plan) -> Iterator[str]:
+    """A missing power state does not count as "never started" where Azure shows none for running VMs either."""
+    inferred = {one.instance for step in plan.deletes if step.inferred for one in step.victims}
+    places_without_power = {
+        _place(one.instance)
+        for one in observed.owned
+        if one.instance.provisioning_state is ProvisioningState.SUCCEEDED
+        and one.instance.power_state is PowerState.UNKNOWN
+    }
+    for one in observed.owned:
+        is_doubtful = _place(one.instance) in places_without_power and _may_run(one.instance)
+        if one.name in inferred and is_doubtful:
+            yield (
+                f"{one.name} would be deleted as never started, but provisioned VMs in the same place "
+                "show no power state either"
+            )
+
+
+def _may_run(found: Instance) -> bool:
+    """Whether a VM may be running unseen. One that Azure refused for lack of capacity or quota never started."""
+    refused = (
+        found.failure is not None
+        and allocation_failure(found.failure.code) is not AllocationFailure.OTHER
+    )
+    return found.power_state is PowerState.UNKNOWN and not refused
+
+
+def _place(found: Instance) -> tuple[str | None, int | None]:
+    return found.zone, found.fault_domain if found.zone is None else None
+
+
+def _names(observed: Observed, plan: Plan, serials: OpenSerials) -> Iterator[str]:
+    """The name of each new VM is unused, and its serial number is open or reserved by this plan."""
+    known = {member.name.lower() for member in observed.members}
+    for name, times in Counter(create.instance.lower() for create in plan.creates).items():
+        if times > 1:
+            yield f"{name} would be created {times} times"
+        if name in known:
+            yield f"{name} would be created but exists"
+    for create in plan.creates:
+        serial = serial_of(create.instance)
+        if serial is None or not serials.serials.floor <= serial < plan.reservation.reserve_to:
+            yield f"{create.instance} would be created but its serial number is not reserved"
+
+
+def _places(fleet: Fleet, plan: Plan) -> Iterator[str]:
+    """Each new VM is created in a zone or fault domain that the spec allows."""
+    where = fleet.placement
+    for create in plan.creates:
+        place = create.zone if where.zones else str(create.fault_domain)
+        kind = "zone" if where.zones else "fault domain"
+        if where.zones and create.zone not in where.zones:
+            yield f"{create.instance} would be created in zone {create.zone}, which is not in the spec"
+        if place in where.excluded:
+            yield f"{create.instance} would be created in {kind} {place}, which the spec excludes"
+
+
+def _fleet_deletion(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """A fleet and its scale set are deleted only if the spec asks for it and nothing forbids it."""
+    deletes_set = any(isinstance(step, DeleteSet) for step in plan.steps)
+    deletes_members = any(step.reason is Reason.TOMBSTONE for step in plan.deletes)
+    if fleet.absent and plan.creates:
+        yield "VMs would be created although the spec says `state: Absent`"
+    if deletes_set:
+        yield from _set_deletion(fleet, observed)
+    if deletes_set or deletes_members:
+        yield from _deletion_request(fleet, observed, now)
+
+
+def _set_deletion(fleet: Fleet, observed: Observed) -> Iterator[str]:
+    """A scale set is deleted only when it is empty and not locked."""
+    # Azure deletes a scale set with all VMs in it, including those that the fleet does not manage.
+    if observed.members:
+        yield f"the scale set would be deleted with {len(observed.members)} VMs in it"
+    if observed.locks is None:
+        yield "the scale set would be deleted although the locks could not be read"
+    if _is_locked(observed, [fleet.ref.id]):
+        yield "the scale set would be deleted but is locked"
+
+
+def _deletion_request(fleet: Fleet, observed: Observed, now: datetime) -> Iterator[str]:
+    """The spec asks for the deletion, and has done so without interruption for the whole hold time."""
+    if fleet.suspended or not fleet.absent or fleet.deletion_policy is not DeletionPolicy.DELETE:
+        yield "the fleet would be deleted although its spec does not ask for it"
+    value = observed.scale_set.tags.get(TOMBSTONE) if observed.scale_set else None
+    mark = parse_tombstone(value)
+    if mark is None or not mark.is_for(fleet):
+        yield "the fleet would be deleted but its scale set is not marked for deletion with this spec"
+    elif fleet.in_force_since is not None and fleet.in_force_since > mark.since:
+        yield "the fleet would be deleted but its spec was not in force all the time since it was marked"
+    elif (now - mark.since).total_seconds() < 60 * fleet.deletion_hold_minutes:
+        yield f"the fleet would be deleted but has been marked for deletion only since {mark.since}"
+
+
+def _suspensions(fleet: Fleet, plan: Plan, now: datetime) -> Iterator[str]:
+    """Suspended processes do nothing."""
+    suspended = {one.process for one in fleet.suspensions if one.until > now}
+    if Process.CREATE in suspended and plan.creates:
+        yield "VMs would be created while creations are suspended"
+    deletes = plan.victims or any(isinstance(step, DeleteSet) for step in plan.steps)
+    if Process.DELETE in suspended and deletes:
+        yield "VMs or the scale set would be deleted while deletions are suspended"
+
+
+def _extensions(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+    """An extension is in the spec, and is installed on a VM of the fleet that stays and does not have it."""
+    by_name = {member.name: member for member in observed.managed}
+    in_spec = _extensions_in_spec(fleet, observed)
+    victims = set(plan.victims)
+    for name, times in Counter(step.instance for step in plan.installs).items():
+        if times > 1:
+            yield f"{times} extensions would be installed on {name} at once"
+    for step in plan.installs:
+        what = f"extension {step.extension} would be installed on {step.instance}"
+        member = by_name.get(step.instance)
+        if step.extension not in in_spec:
+            yield f"{what} but is not in the spec"
+        if member is None:
+            yield f"{what}, which was not observed or is not managed by this fleet"
+            continue
+        if step.instance in victims:
+            yield f"{what}, which is about to be deleted"
+        if member.adopted or member.set_up:
+            yield f"{what}, which was adopted or has had all extensions"
+        yield from (f"{what}, {why}" for why in _install_obstacles(member.instance, step.extension))
+
+
+def _install_obstacles(found: Instance, extension: str) -> Iterator[str]:
+    """Why an extension cannot be installed: the VM must be provisioned, and must not have the extension.
+
+    Installing an extension a second time runs its script again.
+    """
+    if found.provisioning_state is not ProvisioningState.SUCCEEDED:
+        yield f"which is {found.provisioning_state}"
+    if found.extensions is None:
+        yield "whose extensions are unknown"
+    elif any(one.name.lower() == extension.lower() for one in found.extensions):
+        yield "which already has it"
+
+
+def _extensions_in_spec(fleet: Fleet, observed: Observed) -> set[str]:
+    """Return the extensions of the templates in the spec, and of those that a rollout has replaced."""
+    rows = [
+        row
+        for template in known_templates(fleet, observed)
+        if isinstance(listed := template.document.get("extensions"), list | tuple)
+        for row in listed
+    ]
+    return {str(row.get("name")) for row in rows if isinstance(row, dict)}

@@ -1,0 +1,58 @@
+"""What the guard allows a fleet that a cost limit keeps below its replicas."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.cost.record import parse_record
+from controller.core.model import tag_values
+from controller.core.model.availability import Answer, serves
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.tags import COST
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+
+
+def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
+    """Return the replicas of the fleet, or the VMs that it was allowed if a limit blocks more."""
+    if fleet.quorum or not _is_limited(plan):
+        return fleet.replicas
+    recorded = parse_record(tag_values.read(observed, COST)).elements()
+    allowed = Counter(one.pool for one in recorded)
+    scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
+    surplus = {one.instance for step in scale_ins for one in step.victims}
+    others = (one for one in observed.owned if one.name not in surplus)
+    serving = Counter(one.pool or "" for one in others if _serves(one, observed))
+    # A pool that has become smaller keeps its VMs until another one may grow.
+    most = Counter({pool.name: max(pool.replicas, serving[pool.name]) for pool in fleet.pools})
+    return min(fleet.replicas, (most & (allowed or serving)).total())
+
+
+def _is_limited(plan: Plan) -> bool:
+    return any(one.reason is Prevented.COST_LIMIT for one in plan.blocked)
+
+
+def _serves(member: Member, observed: Observed) -> bool:
+    return serves(member.instance, observed.observed_at) is Answer.YES
+
+
+def covered(observed: Observed, plan: Plan, leaving: Collection[str]) -> set[str]:
+    """Return those of the leaving VMs for which another one serves and stays: their substitute, the VM that they stood in for, or its successor."""
+    if not _is_limited(plan):
+        return set()
+    gone = {*leaving, *plan.victims}
+    staying = (one for one in observed.owned if one.name not in gone and _serves(one, observed))
+    taken = {name for one in staying for name in _places(one)}
+    return {one.name for one in observed.owned if one.name in leaving and _places(one) & taken}
+
+
+def _places(member: Member) -> set[str]:
+    """Return the names of a VM and of those in whose place it was created."""
+    named = map(member.instance.tags.get, ("evenkeel-replaces", "evenkeel-substitute-for"))
+    return {member.name, *filter(None, named)}

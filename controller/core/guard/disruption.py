@@ -1,0 +1,129 @@
+"""The guard's rules about VMs that are replaced, drained or restarted. It reads the tags with the marks on its own."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.guard import stateful
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Reason
+from controller.spec.values import Action
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+
+_WITHOUT_MARK = frozenset(
+    {Reason.SCALE_IN, Reason.POOL_REMOVED, Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED}
+)
+_WITHOUT_DRAIN = frozenset({Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED})
+_TAGS = ("evenkeel-leaving", "evenkeel-leaving-2", "evenkeel-leaving-3", "evenkeel-leaving-4")
+# Capital letters are requests that wait.
+_ENTRY = re.compile(r"([^:]+(?=:)|\d+):?([A-Za-z].*)")
+_REPLACEMENT = re.compile(r"[aufdepsn](?!/)")
+_WITH_SUBSTITUTE = re.compile(r"[aufdepsn](?!/)|[om]/")
+
+
+def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+    """A VM is replaced, drained or restarted only if the scale set already named it for that when it was observed."""
+    marks = read_marks(observed)
+    for name in sorted(replaced_names(plan)):
+        if not _REPLACEMENT.match(marks.get(name, "")):
+            yield f"{name} would be replaced, but the scale set does not name it yet"
+    for step in plan.operations:
+        mark = marks.get(step.instance, "")
+        if not (mark[:1].islower() and mark[1:2] == "/"):
+            yield f"{step.instance} would get the request to {step.what}, but the scale set does not name it yet"
+    for change in plan.traffic:
+        if change.stops and "@" not in marks.get(change.instance, ""):
+            yield f"{change.instance} would be drained, but the scale set does not record that yet"
+    if fleet.drain is not None:
+        yield from _undrained(observed, plan, marks)
+
+
+def _undrained(observed: Observed, plan: Plan, marks: dict[str, str]) -> Iterator[str]:
+    held = {one.instance for step in plan.held for one in step.victims}
+    names = {
+        one.instance
+        for step in plan.deletes
+        if step.reason not in _WITHOUT_DRAIN
+        for one in step.victims
+    }
+    names = (names - held) | {
+        step.instance for step in plan.operations if step.action is not Action.UPDATE
+    }
+    for member in observed.owned:
+        is_running = member.instance.power_state is PowerState.RUNNING
+        if member.name in names and is_running and "@" not in marks.get(member.name, ""):
+            yield f"{member.name} would be deleted or restarted without a drain"
+
+
+def replaced_names(plan: Plan) -> set[str]:
+    """Return the VMs that a plan deletes because others replace them."""
+    return {
+        one.instance
+        for step in plan.deletes
+        if step.reason not in _WITHOUT_MARK
+        for one in step.victims
+    }
+
+
+def read_marks(observed: Observed) -> dict[str, str]:
+    """Return the mark of each VM without its key, by name."""
+    found = observed.scale_set.tags if observed.scale_set else {}
+    entries = (_ENTRY.fullmatch(one) for name in _TAGS for one in found.get(name, "").split())
+    marks = {one[1].lower().lstrip("0"): one[2] for one in reversed([*entries]) if one}
+    return {
+        one.name: marks[key] for one in observed.owned if marks and (key := key_of(one)) in marks
+    }
+
+
+def allowed_surplus(fleet: Fleet, observed: Observed) -> Counter[str]:
+    """Return by how many VMs each pool may exceed its replicas while others are replaced or restarted."""
+    if fleet.identity:
+        return stateful.surplus(fleet, observed)
+    marks = {
+        name: mark for name, mark in read_marks(observed).items() if _WITH_SUBSTITUTE.match(mark)
+    }
+    marked = [
+        one
+        for one in observed.owned
+        if one.name in marks and classify(one.instance, observed.observed_at) is not Phase.DELETING
+    ]
+    present = Counter(one.pool or "" for one in marked)
+    # A drain that does not end gives up its place in the budget, and its VM has a substitute.
+    drained = sum("@" in marks[one.name] for one in marked) if fleet.drain else 0
+    surge = fleet.update.max_surge
+    pools = {
+        pool.name: max(
+            1, (pool.replicas * surge.number + 99) // 100 if surge.is_percentage else surge.number
+        )
+        for pool in fleet.pools
+    }
+    # VMs of a renamed pool may belong to any.
+    others = sum(number for name, number in present.items() if name not in pools)
+    return Counter(
+        {name: min(present[name] + others, most + drained) for name, most in pools.items()}
+    )
+
+
+def allowed_missing(fleet: Fleet) -> int:
+    """Return how many VMs may be missing while others are replaced."""
+    share = fleet.update.max_unavailable
+    if share is None or not share.is_percentage:
+        return share.number if share else 0
+    least = 1 if fleet.identity else 0
+    return sum(max(least, pool.replicas * share.number // 100) for pool in fleet.pools)
+
+
+def key_of(member: Member) -> str:
+    """Return how the tags of the scale set name a VM."""
+    number = member.name.rpartition("-")[2]
+    is_numbered = number.isdecimal() and not member.adopted
+    return str(int(number)) if is_numbered else member.name.lower().lstrip("0")

@@ -1,0 +1,251 @@
+"""The guard's rules about numbers: how many VMs are created and deleted, and how many are left. It counts on its own."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.guard import autoscale, disruption
+from controller.core.guard import cost as guard_cost
+from controller.core.guard import zone_loss as guard_zone_loss
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Tag
+from controller.spec.values import Action
+from providers.azure_errors import AllocationFailure, allocation_failure
+from providers.base import Health, PowerState, ProvisioningState
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+    from providers.base import Instance
+
+_NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
+_OF_EDITS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
+
+
+def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """Describe each rule about numbers that the plan breaks."""
+    yield from _deletion_limits(fleet, observed, plan, now)
+    yield from _removed_pools(fleet, observed, plan)
+    yield from _availability(fleet, observed, plan, now)
+    yield from _replacements(fleet, observed, plan, now)
+    yield from _numbers(fleet, observed, plan, now)
+
+
+def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """Automatic deletions stay within their limit, and large requested ones need an approval."""
+    inferred = sum(len(step.victims) for step in plan.deletes if step.inferred)
+    members = _size(observed, plan, now)
+    cap = fleet.limits.max_delete
+    cap = max(1, members // 10) if cap is None else cap
+    overridden = any(one.guard == "maxDelete" and one.until > now for one in fleet.limits.overrides)
+    if inferred > cap and not overridden:
+        yield f"{inferred} VMs would be deleted automatically; the limit is {cap}"
+    explicit = sum(len(step.victims) for step in plan.deletes if step.reason in _NEED_APPROVAL)
+    # The numbers of the planner's approval rule, repeated on purpose: a shared constant would share a mistake.
+    edited = explicit - autoscale.without_approval(fleet)
+    edited -= guard_zone_loss.without_approval(fleet, observed, plan)
+    if edited > 10 and edited * 100 > 30 * members and plan.approval is None:
+        yield f"{explicit} of {members} VMs would be deleted without approval"
+    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    joins = any(not one.owned and one.name in adopted for one in observed.members)
+    if explicit and joins and len(fleet.pools) == 1 and plan.approval is None:
+        yield f"{explicit} VMs would be deleted for adopted ones without approval"
+
+
+def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+    """VMs whose pool is no longer in the spec are deleted only with an approval for them."""
+    known = {pool.name for pool in fleet.pools}
+    removed = {one.name for one in observed.owned if one.pool and one.pool not in known}
+    approval = plan.approval
+    if approval is not None and approval.removes_pool and approval.given:
+        return
+    for step in plan.deletes:
+        names = sorted(removed & {one.instance for one in step.victims})
+        if names and step.reason in _OF_EDITS:
+            yield f"{names[0]} would be deleted without approval, although an edit removed its pool"
+
+
+def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """An edit leaves as many VMs that may serve as are desired, or as there were before."""
+    if fleet.absent:
+        return
+    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    running = {
+        one.name
+        for one in observed.members
+        if (one.owned or one.name in adopted) and _is_on(one.instance, now)
+    }
+    edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
+    victims = {one.instance for step in edits for one in step.victims}
+    left = len(running - victims)
+    needed = fleet.replicas
+    if len(fleet.pools) > 1 or any(step.reason is Reason.POOL_REMOVED for step in edits):
+        # If one pool needs the room of another, one in twenty may be deleted early, besides a few that do not run.
+        growing = _growing_pools(fleet, observed, adopted)
+        lacking = sum(
+            _is_lacking(fleet, one, now) for one in observed.owned if one.pool not in growing
+        )
+        few = max(1, fleet.replicas // 20)
+        needed = max(1, needed - min(lacking, few) - few)
+    least = min(len(running - guard_cost.covered(observed, plan, victims)), needed)
+    if running & victims and fleet.replicas and left < least:
+        yield f"only {left} running VMs would be left; {fleet.replicas} are desired"
+
+
+def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) -> set[str]:
+    """Pools that surely lack VMs. If their new VMs do not run, the old ones must stay."""
+    present = Counter(one.pool or "" for one in observed.owned if one.name not in tagged)
+    known = {pool.name for pool in fleet.pools}
+    # VMs that get or lack a tag may belong to any pool.
+    others = len(tagged) + sum(number for name, number in present.items() if name not in known)
+    return {pool.name for pool in fleet.pools if present[pool.name] + others < pool.replicas}
+
+
+def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """While VMs are replaced or restarted, as many run as are desired, except those that the spec allows to be missing.
+
+    VMs that are off for other reasons are not waited for. If there is no room for substitutes, one in twenty may be missing.
+    """
+    restarted = {
+        step.instance
+        for step in plan.operations
+        if step.action not in {Action.UPDATE, Action.START}
+    }
+    taken = disruption.replaced_names(plan) | restarted
+    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    members = [one for one in observed.members if one.owned or one.name in adopted] if taken else []
+    running = {
+        one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
+    }
+    marks = disruption.read_marks(observed)
+    drained = {name for name, mark in marks.items() if "@" in mark}
+    if not (taken & running) - drained:
+        return
+    left = len(running - restarted - set(plan.victims))
+    off = sum(_is_lacking(fleet, one, now) for one in members if one.name not in taken)
+    allowed = disruption.allowed_missing(fleet)
+    is_strict = fleet.update.max_unavailable is not None and not restarted
+    missing = allowed if is_strict else max(allowed, 1, fleet.replicas // 20)
+    wanted = guard_cost.wanted(fleet, observed, plan)
+    # VMs that a cost limit blocks are missing already.
+    missing = max(min(1, missing), missing - (fleet.replicas - wanted))
+    lowest = 0 if allowed >= fleet.replicas else 1
+    least = min(len(running), wanted, max(lowest, wanted - off - missing))
+    if left < least:
+        yield f"only {left} running VMs would be left after replacements; {fleet.replicas} are desired"
+
+
+def _is_lacking(fleet: Fleet, member: Member, now: datetime) -> bool:
+    """Whether a VM does not run, and nothing replaces it before it is deleted."""
+    if _is_given_up(fleet, member):
+        return True
+    phase = classify(member.instance, now)
+    if phase in {Phase.EVICTED, Phase.FAILED_CREATE}:
+        wanted = {pool.name for pool in fleet.pools if pool.replicas}
+        return _counts(member.instance, now) or (member.pool or "") not in wanted
+    return phase in {Phase.HUNG, Phase.STOPPED, Phase.FAILED, Phase.UNHEALTHY}
+
+
+def _is_given_up(fleet: Fleet, member: Member) -> bool:
+    """Whether a VM without a power state is in a zone that the spec calls lost."""
+    found, lost = member.instance, fleet.identity.lost_zones if fleet.identity else frozenset()
+    return found.zone in lost and found.power_state is PowerState.UNKNOWN
+
+
+def _is_on(found: Instance, now: datetime) -> bool:
+    """Whether a VM is on, or may be: Azure does not always show a power state, least of all if the creation failed."""
+    is_created = found.provisioning_state not in {
+        ProvisioningState.CREATING,
+        ProvisioningState.DELETING,
+    } and (classify(found, now) is not Phase.FAILED_CREATE)
+    may_run = found.power_state in {PowerState.RUNNING, PowerState.STARTING, PowerState.UNKNOWN}
+    return is_created and may_run and found.health is not Health.UNHEALTHY
+
+
+def _numbers(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """The plan creates no more VMs and leaves no fewer than the spec wants, within the scale set's limit."""
+    limit = 600 if fleet.managed_image else 1000
+    total = len(observed.members) + len(plan.creates)
+    if plan.creates and total > limit:
+        yield f"the scale set would have {total} VMs; Azure's limit is {limit}"
+    if len(fleet.pools) > 1:
+        yield from _pool_counts(fleet, observed, plan, now)
+    else:
+        yield from _fleet_counts(fleet, observed, plan, now)
+
+
+def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    # VMs of a removed pool count only if the plan assigns them to another one.
+    tagged = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    known = {pool.name for pool in fleet.pools}
+    outside = {
+        one.name
+        for one in observed.owned
+        if one.pool and one.pool not in known and one.name not in tagged
+    }
+    left = _size(observed, plan, now, without={*plan.victims, *outside})
+    after = left + len(plan.creates)
+    surge = disruption.allowed_surplus(fleet, observed).total()
+    replaced = disruption.replaced_names(plan)
+    surge -= len(replaced)
+    lost = guard_zone_loss.surplus(fleet, observed, plan).total()
+    if plan.creates and after > fleet.replicas + max(0, surge) + lost:
+        yield f"the fleet would have {after} VMs; the spec wants {fleet.replicas}"
+    scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
+    explicit = {one.instance for step in scale_ins for one in step.victims}
+    explicit -= guard_cost.covered(observed, plan, explicit)
+    missing = disruption.allowed_missing(fleet) if replaced else 0
+    if explicit and left < fleet.replicas - missing:
+        yield f"the fleet would be left with {left} VMs; the spec wants {fleet.replicas}"
+
+
+def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+    """No pool grows beyond its replicas, even if another pool cannot shrink."""
+    created = Counter(create.pool for create in plan.creates)
+    victims = set(plan.victims)
+    surge = disruption.allowed_surplus(fleet, observed)
+    surge += guard_zone_loss.surplus(fleet, observed, plan)
+    for pool in fleet.pools:
+        staying = sum(
+            member.pool == pool.name
+            and member.name not in victims
+            and _counts(member.instance, now)
+            for member in observed.owned
+        )
+        after = staying + created[pool.name]
+        if created[pool.name] and after > pool.replicas + surge[pool.name]:
+            yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.replicas}"
+    unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
+    for name in unknown:
+        yield f"VMs would be created in pool {name}, which is not in the spec"
+
+
+def _size(observed: Observed, plan: Plan, now: datetime, without: Collection[str] = ()) -> int:
+    """Number of VMs that count towards the size of the fleet, including those that the plan adopts."""
+    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    return sum(
+        (one.owned or one.name in adopted)
+        and one.name not in without
+        and _counts(one.instance, now)
+        for one in observed.members
+    )
+
+
+def _counts(found: Instance, now: datetime) -> bool:
+    """Whether a VM counts: it is not being deleted, and is not a failed or evicted VM that is certainly off."""
+    phase = classify(found, now)
+    if phase is Phase.FAILED_CREATE:
+        # Without a power state only a refusal proves that it is off, and only if its age is known.
+        failure = found.failure
+        refused = (
+            failure is not None and allocation_failure(failure.code) is not AllocationFailure.OTHER
+        )
+        is_unknown = found.power_state is PowerState.UNKNOWN
+        return is_unknown and not (refused and found.created_at is not None)
+    return phase not in {Phase.DELETING, Phase.EVICTED}

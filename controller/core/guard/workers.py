@@ -1,0 +1,92 @@
+"""The guard's rules about idle VMs and kept disks. They share no code with the planner's."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer, serves
+from controller.core.model.reasons import Reason
+from controller.core.model.spot_notices import NoticeType
+from controller.spec.values import Action
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+    from datetime import datetime
+
+    from controller.core.model.observed import Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet
+
+_KEPT = re.compile(r"(?:^| )([0-9]+)d?k")
+_DRAINED = re.compile(r"@([0-9a-z]{5})")
+_VOLUNTARY = frozenset(
+    {
+        Reason.ASKED,
+        Reason.OPERATION,
+        Reason.MAINTENANCE,
+        Reason.DRIFTED,
+        Reason.EXPIRED,
+        Reason.MISPLACED,
+        Reason.SPOT_RETURN,
+        Reason.EVICTION_NOTICE,
+    }
+)
+
+
+def deleted_disks(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+    """With ``how: Deallocate``, and after it, a scale-in deletes only the VMs that ``scaleIn.remove`` names."""
+    found = observed.scale_set.tags if observed.scale_set else {}
+    listed = " ".join(text for name, text in found.items() if name.startswith("evenkeel-warm"))
+    kept, named = set(_KEPT.findall(listed)), {name.lower() for name in fleet.scale_in.remove}
+    names = _removed(plan, Reason.SCALE_IN) if fleet.scale_in.deallocates else set()
+    warm = _removed(plan, Reason.WARM_POOL)
+    names |= {name for name in warm if name.rpartition("-")[2].lstrip("0") in kept}
+    for name in sorted(names):
+        if name.lower() not in named:
+            yield f"{name} would be deleted, but its disks are to be kept"
+
+
+def lost_jobs(
+    fleet: Fleet, observed: Observed, plan: Plan, marks: Mapping[str, str], now: datetime
+) -> Iterator[str]:
+    """A running VM is scaled in, replaced or restarted only if it has been idle for the quiet time since its drain began."""
+    names = _removed(plan, Reason.SCALE_IN) | _disrupted(observed, plan)
+    quiet, series = timedelta(seconds=fleet.scale_in.quiet_seconds), observed.jobs
+    for member in observed.members:
+        if member.name not in names or member.instance.power_state is not PowerState.RUNNING:
+            continue
+        value = series.members.get(member.name) if series else None
+        drained = _DRAINED.search(marks.get(member.name, ""))
+        if not (series and value and value.idle_since and drained):
+            yield f"{member.name} would be removed or restarted, but is not known to be closed and idle"
+            continue
+        is_after_drain = (value.at - quiet).timestamp() >= int(drained[1], 36) * 60
+        is_quiet = is_after_drain and value.at - value.idle_since >= quiet
+        if not is_quiet or now - value.at > series.max_age:
+            yield f"{member.name} would be removed or restarted, but has not been idle since its drain for long enough"
+
+
+def _disrupted(observed: Observed, plan: Plan) -> set[str]:
+    """Return the VMs that are replaced or restarted although they may serve and are not about to be evicted."""
+    names = {name for reason in _VOLUNTARY for name in _removed(plan, reason)}
+    names |= {
+        step.instance
+        for step in plan.operations
+        if step.reason in _VOLUNTARY and step.action not in {Action.UPDATE, Action.START}
+    }
+    notices = observed.notices.by_vm if observed.notices else {}
+    return {
+        one.name
+        for one in observed.members
+        if one.name in names
+        and serves(one.instance, observed.observed_at) is not Answer.NO
+        and notices.get(one.instance.unique_id or "") is not NoticeType.PREEMPT
+    }
+
+
+def _removed(plan: Plan, reason: Reason) -> set[str]:
+    steps = (one for one in plan.deletes if one.reason is reason and one not in plan.held)
+    return {one.instance for step in steps for one in step.victims}

@@ -1,0 +1,1 @@
+"""Single VMs: adoption, names, failed creations, extensions, drift, and hooks for VMs that are gone."""

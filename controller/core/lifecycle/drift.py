@@ -1,0 +1,196 @@
+"""Compare each VM with its template, field by field.
+
+Only fields that the template sets are compared. Fields that Azure adds or fills in are not drift, nor are fields that it
+does not return (custom data, user data, secrets). Case is ignored, because Azure changes it in IDs and enumerations. A
+VM without a fingerprint and without a document counts as up to date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from controller.core.model.steps import FieldDrift, MemberDrift
+from controller.core.model.tags import created_from
+from controller.core.rollout.versions import image_of
+from controller.core.stateful.documents import is_of_attachment
+from providers.documents import NamedDocument
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+    from providers.base import Json
+    from providers.documents import Places
+
+WRITE_ONLY = frozenset(
+    {
+        "adminPassword",
+        "customData",
+        "userData",
+        "secrets",
+        "protectedSettings",
+        "computerName",
+        "extensions",
+        "networkInterfaceConfigurations",
+        "networkApiVersion",
+    }
+)
+"""Fields that Azure does not return with the VM, or returns in another form."""
+_OF_OTHER_TOOLS = (".createOption", ".disablePasswordAuthentication")
+"""No template can attach an existing disk or allow passwords, so an adopted VM with these could never match one."""
+
+
+def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
+    """Return each VM that differs from the template of its pool, by name."""
+    found: list[MemberDrift] = []
+    # A provider may use one document for many identical VMs. It is compared only once.
+    compared: dict[tuple[int, int], tuple[FieldDrift, ...]] = {}
+    matching: dict[tuple[int, int], bool] = {}
+    sizes = {pool.name: {one.name.lower() for one in pool.sizes} for pool in context.fleet.pools}
+    for member in context.by_phase.staying:
+        pool = context.pools[member.name]
+        fields = _model(pool, member, compared, matching)
+        if fields and context.fleet.identity and context.fleet.identity.keeps_disks:
+            fields = tuple(
+                one for one in fields if not is_of_attachment(one.path, one.wanted, one.found)
+            )
+        if member.instance.size.lower() not in sizes[pool.name]:
+            fields = (_other_size(pool, member), *fields)
+        if pool.template.identity_ids:
+            fields = (*fields, *_missing_identities(pool, member))
+        older = member.fingerprint is not None and not created_from(
+            pool.template, member.fingerprint
+        )
+        if member.template and member.template.fingerprint == pool.template.fingerprint:
+            older = False
+        if older or fields:
+            found.append(MemberDrift(member.name, member.fingerprint or "", fields))
+    return tuple(found)
+
+
+def _other_size(pool: Pool, member: Member) -> FieldDrift:
+    wanted = " or ".join(choice.name for choice in pool.sizes)
+    return FieldDrift("hardwareProfile.vmSize", wanted, member.instance.size)
+
+
+def _missing_identities(pool: Pool, member: Member) -> Iterator[FieldDrift]:
+    """Identities are not in the fingerprint. Additional ones are no drift, because Azure Policy assigns some."""
+    shown = member.instance.identity_ids
+    if shown is None:
+        return
+    present = {one.lower() for one in shown}
+    for one in pool.template.identity_ids:
+        if one.lower() not in present:
+            yield FieldDrift("identity.userAssignedIdentities", one, "not assigned")
+
+
+def _model(
+    pool: Pool,
+    member: Member,
+    compared: dict[tuple[int, int], tuple[FieldDrift, ...]],
+    matching: dict[tuple[int, int], bool],
+) -> tuple[FieldDrift, ...]:
+    document = member.instance.document
+    if document is None:
+        return ()
+    if type(document) is NamedDocument and _pattern_matches(pool, document, matching):
+        return ()
+    key = id(pool), id(document)
+    if key not in compared:
+        compared[key] = tuple(_compare("", pool.template.document, document))
+    if compared[key] and (member.adopted or not member.owned):
+        return tuple(one for one in compared[key] if not one.path.endswith(_OF_OTHER_TOOLS))
+    if not compared[key] or not member.instance.image_version:
+        return compared[key]
+    # Rollouts create VMs with the exact version of the image in place of ``latest``.
+    exact = image_of(pool.template, member.instance.image_version)
+    same = {
+        (f"storageProfile.imageReference.{name}", _plain(value)) for name, value in exact.items()
+    }
+    return tuple(one for one in compared[key] if (one.path, _plain(one.found)) not in same)
+
+
+def _pattern_matches(
+    pool: Pool, document: NamedDocument, matching: dict[tuple[int, int], bool]
+) -> bool:
+    """Whether all documents with this pattern match the template, whatever their names."""
+    key = id(pool), id(document.pattern)
+    if key not in matching:
+        drift = _compare("", pool.template.document, document.pattern)
+        matching[key] = _are_write_only(document.places) and not any(drift)
+    return matching[key]
+
+
+def _are_write_only(places: Places) -> bool:
+    return all(
+        key in WRITE_ONLY or (inner and _are_write_only(inner)) for key, inner in places.items()
+    )
+
+
+def _compare(path: str, wanted: Json, found: Json) -> Iterator[FieldDrift]:
+    # The usual case. Texts with placeholders are never equal, and are compared below.
+    if wanted == found:
+        return
+    if isinstance(wanted, Mapping):
+        actual = found if isinstance(found, Mapping) else {}
+        for key in sorted(wanted):
+            if key not in WRITE_ONLY:
+                yield from _compare(f"{path}.{key}".lstrip("."), wanted[key], actual.get(key))
+    elif isinstance(wanted, Sequence) and not isinstance(wanted, str):
+        yield from _compare_rows(path, wanted, found)
+    elif found is not None and not _same(wanted, found):
+        yield FieldDrift(path, str(wanted), str(found))
+
+
+def _compare_rows(path: str, wanted: Sequence[Json], found: Json) -> Iterator[FieldDrift]:
+    """Compare list entries with the same ``name``, ``lun`` or ``id``, or else at the same position."""
+    actual = list(found) if isinstance(found, Sequence) and not isinstance(found, str) else []
+    if actual and len(actual) < len(wanted):
+        yield FieldDrift(path, f"{len(wanted)} entries", f"{len(actual)} entries")
+    if path.endswith(".publicKeys"):
+        actual = _in_order_of(wanted, actual)
+    for index, row in enumerate(wanted):
+        key = _row_key(row)
+        if key is None:
+            match: Json = actual[index] if index < len(actual) else None
+            yield from _compare(f"{path}[{index}]", row, match)
+        else:
+            match = next((one for one in actual if _row_key(one) == key), None)
+            yield from _compare(f"{path}[{key[1]}]", row, match)
+
+
+def _in_order_of(wanted: Sequence[Json], actual: Sequence[Json]) -> list[Json]:
+    """Move each SSH key to its position in the template. Keys that the template lacks fill the gaps."""
+    shown = {_ssh_key(one): one for one in actual}
+    rows = [shown.pop(_ssh_key(one), None) for one in wanted]
+    others = iter(shown.values())
+    return [next(others, None) if one is None else one for one in rows]
+
+
+def _ssh_key(row: Json) -> str:
+    return _plain(row.get("keyData") if isinstance(row, Mapping) else row)
+
+
+def _row_key(row: Json) -> tuple[str, str] | None:
+    if isinstance(row, Mapping):
+        for name in ("name", "lun", "id"):
+            if name in row and "{" not in str(row[name]):
+                return name, str(row[name]).lower()
+    return None
+
+
+def _same(wanted: Json, found: Json) -> bool:
+    if isinstance(wanted, str) and "{" in wanted:
+        return True
+    return _plain(wanted) == _plain(found)
+
+
+def _plain(value: Json) -> str:
+    """Return a value without what Azure ignores: letter case, spaces around it, and the comment of an SSH key."""
+    text = str(value).strip()
+    if text.startswith(("ssh-", "ecdsa-", "sk-")):
+        return " ".join(text.split()[:2])
+    return text.lower()

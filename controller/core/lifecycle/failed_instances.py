@@ -1,0 +1,297 @@
+"""Delete and replace VMs that do not run and never will: failed creations and evicted Spot VMs.
+
+A creation has certainly failed if the VM is young and off, or was not allocated. All other deletions are inferred: an
+evicted VM looks like one that a person deallocated, a VM without a power state may run, and a creation that exceeds its
+timeout may still succeed. Inferred deletions are limited in number and stop while many VMs are unhealthy. There are none
+in a domain where VMs that are provisioned have no power state either, and none of adopted VMs.
+
+A VM that is certainly off is replaced even if it cannot be deleted yet, so that locks and limits cost no capacity. If
+all VMs of a fleet were deallocated at once, a person may have done that. They are replaced too, but get a hold for a
+day; if they are started again, the scale-in deletes their replacements.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context import failed_deletions
+from controller.core.model.availability import (
+    CREATION_TIMEOUT,
+    Answer,
+    Phase,
+    classify,
+    depends_on_unknown_power,
+    is_being_stopped,
+    is_surely_off,
+    surely_never_ran,
+)
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete, Tag, Victim
+from controller.core.model.tags import HOLD
+from controller.core.protection import limits
+from controller.core.protection.locks import read_only_lock
+from controller.core.scaling import early_deletion, scaling
+from providers.base import PowerState, ProvisioningState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+SWITCHED_OFF_TOGETHER = 3
+"""If at least this many VMs are all that a fleet has, and all are deallocated, a person may have done that."""
+_OFF = frozenset({Phase.EVICTED, Phase.STOPPED, Phase.FAILED, Phase.FAILED_CREATE})
+HOLD_AFTER_SWITCH_OFF = timedelta(days=1)
+_HOLDER = "evenkeel"
+"""The owner in the holds of such VMs."""
+
+
+@dataclass(frozen=True, slots=True)
+class FailedRemoval:
+    """What happens to failed and evicted VMs.
+
+    Attributes:
+        steps: Deletions, and holds for VMs that were all deallocated at once.
+        deleted: VMs that the steps delete.
+        counted: VMs that may still run, so that they are not replaced, and those that the scale-in deletes.
+        remains: VMs that are kept and certainly off. They are replaced.
+        blocked: Why each of the kept VMs is not deleted.
+    """
+
+    steps: tuple[Delete | Tag, ...]
+    deleted: tuple[Member, ...]
+    counted: tuple[Member, ...]
+    remains: tuple[Member, ...]
+    blocked: tuple[Blocked, ...]
+
+
+def remove(context: PlanningContext) -> FailedRemoval:
+    """Decide which failed VMs are deleted in this pass."""
+    if not context.by_phase.failed:
+        return FailedRemoval((), (), (), (), ())
+    switched_off = _is_switched_off(context)
+    is_complete = not any(is_being_stopped(one.instance) for one in context.by_phase.staying)
+    room = limits.inferred_cap(context.fleet.limits, context.size)
+    deleted: list[Member] = []
+    counted: list[Member] = []
+    remains: list[Member] = []
+    held: list[Member] = []
+    blocked: list[Blocked] = []
+    for member in context.by_phase.failed:
+        if _is_unwanted(context, member):
+            counted.append(member)
+            continue
+        if switched_off and _may_hold(context, member):
+            # While others are still being stopped, it is too early to replace any.
+            (held if is_complete else counted).append(member)
+            continue
+        blocker = _blocker(context, member, room)
+        if blocker is None:
+            room -= _is_inferred(context, member)
+            deleted.append(member)
+            continue
+        is_off = is_surely_off(member.instance, context.now)
+        (remains if is_off else counted).append(member)
+        # It is replaced, so the fleet matches its spec without the deletion.
+        blocked.append(replace(blocker, optional=is_off))
+    return FailedRemoval(
+        steps=(*_holds(context, held), *_steps(context, deleted)),
+        deleted=tuple(deleted),
+        counted=tuple(counted),
+        remains=(*remains, *held),
+        blocked=tuple(blocked),
+    )
+
+
+def explain_lack_of_room(
+    context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]
+) -> None:
+    """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
+    if not context.remains or not early_deletion.lacks_room(draft.blocked):
+        return
+    ends = dict(_ends_of_holds(context, draft))
+    held = [one for one in context.remains if one.name in ends]
+    if not held or not scaling.makes_room(context, staying, held):
+        return
+    advice = (
+        f"the deallocated VMs use this room and are held until {max(ends.values()):%Y-%m-%d %H:%M} UTC: "
+        "start them, or delete them with `az vm delete` if you do not need their disks"
+    )
+    draft.blocked = [
+        replace(one, detail=f"{one.detail}; {advice}") if early_deletion.lacks_room((one,)) else one
+        for one in draft.blocked
+    ]
+
+
+def _ends_of_holds(context: PlanningContext, draft: PlanDraft) -> Iterator[tuple[str, datetime]]:
+    """Yield the name of each deallocated VM that Evenkeel holds after this plan, and until when."""
+    for member in context.remains:
+        until = member.hold.until if member.hold else None
+        if _has_our_hold(member) and until and until > context.now:
+            yield member.name, until
+    for step in draft.steps:
+        if isinstance(step, Tag) and step.tags.get(HOLD):
+            yield step.instance, _end_of_new_hold(context.now)
+
+
+def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
+    """End the holds of VMs that were started again, so that they get new ones if all are deallocated again.
+
+    While there are too many VMs, the holds have to stay: the scale-in must delete the replacements.
+    """
+    staying, ref = context.by_phase.staying, context.fleet.ref
+    held = [one for one in staying if one.hold and _has_our_hold(one)]
+    if not held:
+        return
+    present = Counter(context.pools[one.name].name for one in staying)
+    as_desired = {pool.name for pool in context.fleet.pools if present[pool.name] <= pool.replicas}
+    for member in held:
+        is_over = context.pools[member.name].name in as_desired or context.blockers.may_delete(
+            member.name
+        )
+        if (
+            context.serving[member.name] is Answer.YES
+            and is_over
+            and member not in draft.deleted
+            and read_only_lock(ref.instance_id(member.name), context.observed.locks) is None
+        ):
+            why = "it was started again, so that its hold is no longer needed"
+            draft.steps.append(Tag(member.name, {HOLD: None}, Reason.ALL_STOPPED, why))
+
+
+def reason_of(context: PlanningContext, failed_member: Member) -> Reason:
+    """Return why a failed VM is deleted."""
+    phase = classify(failed_member.instance, context.now)
+    return Reason.EVICTED if phase is Phase.EVICTED else Reason.FAILED_CREATE
+
+
+def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
+    """Whether the spec wants no VM in the pool of a failed VM, so that its deletion is a scale-in."""
+    is_empty = context.pools[failed_member.name].replicas == 0
+    may_delete = context.blockers.may_delete(failed_member.name)
+    return is_empty and may_delete and _is_inferred(context, failed_member)
+
+
+def _is_switched_off(context: PlanningContext) -> bool:
+    """Whether all VMs of a fleet are off, and at least ``SWITCHED_OFF_TOGETHER`` of them look evicted."""
+    phases = [classify(one.instance, context.now) for one in context.by_phase.live]
+    stopping = sum(is_being_stopped(one.instance) for one in context.by_phase.staying)
+    together = phases.count(Phase.EVICTED) + stopping
+    return together >= SWITCHED_OFF_TOGETHER and set(phases) <= _OFF
+
+
+def _may_hold(context: PlanningContext, member: Member) -> bool:
+    """Whether to hold an evicted VM. A VM that was held for a day and not started is not held again.
+
+    Otherwise a fleet whose quota has no room for replacements would stay down.
+    """
+    is_evicted = classify(member.instance, context.now) is Phase.EVICTED
+    return is_evicted and context.blockers.may_delete(member.name) and not _has_our_hold(member)
+
+
+def _has_our_hold(member: Member) -> bool:
+    return member.hold is not None and member.hold.owner == _HOLDER
+
+
+def _end_of_new_hold(now: datetime) -> datetime:
+    # Full hours, so that a plan that is made again a moment later is the same.
+    return (now + HOLD_AFTER_SWITCH_OFF).replace(minute=0, second=0, microsecond=0)
+
+
+def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]:
+    until = _end_of_new_hold(context.now)
+    value = f"owner={_HOLDER};until={until.isoformat()};reason=all VMs were deallocated at once"
+    then = "and replaced if there is room; if it is started again, its replacement is deleted"
+    if context.fleet.identity:
+        value += ", and its slot waits: start or delete it"
+        then = "and its slot gets no other VM before; start it, or delete it with `az vm delete`"
+    why = f"all VMs of the fleet were deallocated at once, maybe by a person: it is kept until {until:%Y-%m-%d %H:%M} UTC, {then}"
+    for member in members:
+        yield Tag(member.name, {HOLD: value}, Reason.ALL_STOPPED, why)
+
+
+def _blocker(context: PlanningContext, failed_member: Member, room: int) -> Blocked | None:
+    """Return why a failed VM is kept; None if it is deleted. ``room`` is how many may still be deleted by inference."""
+    found = context.blockers.by_name.get(failed_member.name)
+    if found:
+        return Blocked(found.reason, found.detail, failed_member.name, found.until)
+    if failed_member.adopted:
+        why = "it was adopted, and Evenkeel deletes adopted VMs only if a spec asks for it"
+        return Blocked(Prevented.NOT_OURS, why, failed_member.name)
+    postponed = failed_deletions.blocker(context, failed_member.name)
+    if postponed:
+        return postponed
+    if not _is_inferred(context, failed_member):
+        return None
+    return _inferred_blocker(context, failed_member, room)
+
+
+def _inferred_blocker(context: PlanningContext, failed_member: Member, room: int) -> Blocked | None:
+    guards, now = context.fleet.limits, context.now
+    other = _other_without_power_state(context, failed_member)
+    if other:
+        why = (
+            f"Azure shows no power state for it, nor for {other} in the same domain, which is provisioned; "
+            "it may be running"
+        )
+        return Blocked(Prevented.POWER_UNKNOWN, why, failed_member.name)
+    if limits.is_meltdown(context.fleet, context.by_phase) and not limits.overridden(
+        guards, "meltdown", now
+    ):
+        return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context), failed_member.name)
+    if room <= 0 and not limits.overridden(guards, "maxDelete", now):
+        return Blocked(Prevented.MAX_DELETE, limits.max_delete_words(guards), failed_member.name)
+    return None
+
+
+def _is_inferred(context: PlanningContext, failed_member: Member) -> bool:
+    """Whether the state of a VM does not prove that it never ran."""
+    is_hung = classify(failed_member.instance, context.now) is Phase.HUNG
+    return is_hung or not surely_never_ran(failed_member.instance, context.now)
+
+
+def _other_without_power_state(context: PlanningContext, failed_member: Member) -> str | None:
+    """Return a provisioned VM without power state in the same domain, if the missing state is the only sign of failure."""
+    if not depends_on_unknown_power(failed_member.instance):
+        return None
+    domain = context.topology.domain_of(failed_member)
+    others = (
+        one.name
+        for one in context.by_phase.staying
+        if one.instance.provisioning_state is ProvisioningState.SUCCEEDED
+        and one.instance.power_state is PowerState.UNKNOWN
+        and context.topology.domain_of(one) == domain
+    )
+    return next(others, None)
+
+
+def _steps(context: PlanningContext, deleted: list[Member]) -> tuple[Delete, ...]:
+    steps: list[Delete] = []
+    for reason in (Reason.FAILED_CREATE, Reason.EVICTED):
+        for inferred in (False, True):
+            rows = [
+                Victim(failed_member.name, _why(context, failed_member, reason))
+                for failed_member in deleted
+                if reason_of(context, failed_member) is reason
+                and _is_inferred(context, failed_member) is inferred
+            ]
+            if rows:
+                steps.append(Delete(reason, tuple(rows), inferred))
+    return tuple(steps)
+
+
+def _why(context: PlanningContext, failed_member: Member, reason: Reason) -> str:
+    if reason is Reason.EVICTED:
+        return "Azure evicted it, and it is deallocated"
+    if classify(failed_member.instance, context.now) is Phase.HUNG:
+        return f"it has been Creating for more than {CREATION_TIMEOUT.seconds // 60} minutes"
+    failure = failed_member.instance.failure
+    if failure is None:
+        return "its creation failed"
+    return f"its creation failed: {failure.code}"

@@ -1,0 +1,230 @@
+"""Name new VMs: first after open serial numbers without a VM, then after new ones."""
+
+from __future__ import annotations
+
+from itertools import chain, count, repeat
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import Source
+from controller.core.lifecycle import failed_instances
+from controller.core.model import serials
+from controller.core.model.reasons import Reason
+from controller.core.model.serials import member_name, serial_of
+from controller.core.model.steps import Create, Reservation
+from controller.core.model.tags import REPLACES
+from controller.core.model.topology import FAULT_DOMAIN, ZONE
+from controller.core.rollout.versions import digest_of
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Step
+    from controller.core.placement.placement import PlacementChoice, PlacementResult
+    from controller.core.placement.spread import Cell
+    from controller.spec.values import Pool
+
+_FROM_SPEC, _SCALE_OUT = Source(), Reason.SCALE_OUT
+
+
+def add_creations(
+    context: PlanningContext,
+    placed: Sequence[tuple[Pool, PlacementResult]],
+    deleted: Sequence[Member],
+    steps: list[Step],
+) -> None:
+    """Add a step with a name for each placed VM. ``deleted`` are the VMs that the plan deletes."""
+    if not placed:
+        return
+    names = _names(context, sum(len(choices.choices) for _, choices in placed))
+    failed = {member.name for member in context.by_phase.failed}
+    for pool, choices in placed:
+        replaced = [
+            member
+            for member in (*deleted, *context.remains)
+            if context.pools[member.name] is pool and member.name in failed
+        ]
+        marked = _without_successor(context, pool)
+        if not (replaced or marked or any(one.is_earlier for one in choices.choices)):
+            steps += _additions(context, pool, choices.choices, names)
+            continue
+        # The last ones are the substitutes. Only their tag tells a later scale-in which VMs are surplus.
+        lost = len(choices.choices) - min(len(marked), _lacking_substitutes(context, pool))
+        for number, choice in enumerate(choices.choices):
+            candidates = (replaced or marked) if number < lost else marked
+            match = _replaced_by(choice, candidates) if candidates else None
+            steps.append(_create(context, pool, choice, next(names), match))
+
+
+def _additions(
+    context: PlanningContext,
+    pool: Pool,
+    choices: Sequence[PlacementChoice],
+    names: Iterator[tuple[str, bool]],
+) -> list[Create]:
+    """The usual case, as ``_create`` but faster: VMs from the template of the spec that replace none."""
+    places = {cell: _place(context, cell) for cell in {one.cell for one in choices}}
+    image_version = context.sources.get(pool.name, _FROM_SPEC).image_version
+    steps = []
+    # ``choices`` must come first, so that no name is skipped at their end.
+    for one, (name, retry) in zip(choices, names, strict=False):
+        (zone, inner), size, priority = places[one.cell], one.size.name, one.cell.priority
+        steps.append(
+            Create(
+                name,
+                pool.name,
+                zone,
+                inner,
+                size,
+                priority,
+                _SCALE_OUT,
+                one.why,
+                one.runner_up,
+                None,
+                retry,
+                "",
+                image_version,
+            )
+        )
+    return steps
+
+
+def _place(context: PlanningContext, cell: Cell) -> tuple[str | None, int | None]:
+    """Return the zone and the fault domain of a cell."""
+    kind = context.topology.kind
+    inner = cell.domain if kind == FAULT_DOMAIN else cell.fault_domain
+    return cell.domain if kind == ZONE else None, int(inner) if inner else None
+
+
+def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
+    """Return how many more VMs of a pool are being replaced than were created in place of one that still exists."""
+    if not context.replacing:
+        return 0
+    members = context.members_of(pool, context.by_phase.staying)
+    names = {member.name for member in members}
+    substitutes = sum(member.instance.tags.get(REPLACES) in names for member in members)
+    return max(0, len(names & context.replacing.keys()) - substitutes)
+
+
+def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
+    """Return the VMs that are being replaced and for which no other was created yet."""
+    # If a substitute is replaced too, the new VM must name the VM that waits for it.
+    remaining = (one for one in context.by_phase.staying if one.name not in context.replacing)
+    replaced = {member.instance.tags.get(REPLACES) for member in remaining}
+    return [
+        member
+        for member in context.members_of(pool, context.by_phase.staying)
+        if member.name in context.replacing and member.name not in replaced
+    ]
+
+
+def reserve(context: PlanningContext, creates: Sequence[Create]) -> Reservation:
+    """Return the serial numbers to write into the tag before the creations are sent."""
+    tag = context.open_serials.serials
+    new = [int(create.instance.rpartition("-")[2]) for create in creates if not create.retry]
+    floor_to = tag.next if context.open_serials.can_close else tag.floor
+    reserve_to = max(new, default=tag.next - 1) + 1
+    # While another controller repeats requests, it is unknown which of them may still arrive.
+    late_retries = context.open_serials.late_retries_until is not None
+    answered = set() if late_retries else set(context.memory.answered_creates)
+    retries = [one for one in creates if one.retry]
+    is_retried = any(one.instance not in answered for one in retries)
+    return Reservation(
+        floor=tag.floor,
+        next=tag.next,
+        floor_to=floor_to,
+        reserve_to=reserve_to,
+        retried=is_retried,
+        late=context.open_serials.all_listed and late_retries,
+        unrecorded=not is_retried and _is_unrecorded(context, retries),
+    )
+
+
+def _is_unrecorded(context: PlanningContext, retries: Sequence[Create]) -> bool:
+    """Whether the next process could not tell from the tags that open numbers are requested now."""
+    observed, now = context.observed, context.now
+    recorded = serials.last_requested(observed, now)
+    is_old = serials.late_requests_until(observed, now) is None
+    # Without names in the tag, all open numbers were requested.
+    return any(
+        is_old or (bool(recorded) and serial_of(one.instance) not in recorded) for one in retries
+    )
+
+
+def _names(context: PlanningContext, wanted: int) -> Iterator[tuple[str, bool]]:
+    reused = sorted(_open_names(context)[:wanted])
+    # While numbers are open under an earlier name of the fleet, new VMs get that name, too.
+    prefix = (
+        context.fleet.vm_prefix if context.open_serials.can_close else context.open_serials.prefix
+    )
+    taken = {member.name.lower() for member in context.observed.members}
+    names = map(member_name, repeat(prefix), count(context.open_serials.serials.next))
+    # Others may have added a VM with such a name to the scale set.
+    free = (name for name in names if name.lower() not in taken) if taken else names
+    return chain(((name, True) for name in reused), ((name, False) for name in free))
+
+
+def _open_names(context: PlanningContext) -> list[str]:
+    """Return the names of open numbers without a VM, those for which a request may be on its way first.
+
+    These are the numbers that any controller requested last. Numbers whose VM existed once come last.
+    """
+    requested, existed = (
+        serials.last_requested(context.observed, context.now),
+        set(context.memory.created),
+    )
+
+    def rank(serial: int) -> tuple[bool, bool]:
+        return serial not in requested, context.open_serials.name(serial) in existed
+
+    return [
+        context.open_serials.name(serial)
+        for serial in sorted(context.open_serials.missing, key=rank)
+    ]
+
+
+def _replaced_by(choice: PlacementChoice, replaced: list[Member]) -> Member:
+    """Return the failed VM that a new VM replaces, preferably one of the same priority, and remove it from the list."""
+    priority = choice.cell.priority
+    same = (index for index, one in enumerate(replaced) if one.instance.priority is priority)
+    return replaced.pop(next(same, 0))
+
+
+def _reason(context: PlanningContext, replaced: Member) -> Reason:
+    return context.replacing.get(replaced.name) or failed_instances.reason_of(context, replaced)
+
+
+def _stays(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM gets a substitute only for the time of a restart or another operation."""
+    mark = context.marks.get(member.name) if member.name in context.replacing else None
+    return mark is not None and mark.action is not Action.REPLACE
+
+
+def _create(
+    context: PlanningContext,
+    pool: Pool,
+    choice: PlacementChoice,
+    name: tuple[str, bool],
+    replaced: Member | None,
+) -> Create:
+    zone, fault_domain = _place(context, choice.cell)
+    source = context.sources.get(pool.name, _FROM_SPEC)
+    earlier = source.earlier if choice.is_earlier else None
+    return Create(
+        name[0],
+        pool.name,
+        zone,
+        fault_domain,
+        choice.size.name,
+        choice.cell.priority,
+        _reason(context, replaced) if replaced else _SCALE_OUT,
+        f"{choice.why}; it gets the last proven template" if earlier else choice.why,
+        choice.runner_up,
+        replaces=replaced.name if replaced else None,
+        is_temporary=replaced is not None and _stays(context, replaced),
+        retry=name[1],
+        version=digest_of(earlier) if earlier else "",
+        image_version=source.earlier_image_version if earlier else source.image_version,
+    )

@@ -1,0 +1,53 @@
+"""Records on the scale set which VMs have had all extensions of their template."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
+from controller.core.model.serials import serial_of
+from controller.core.model.set_up import format_set_up, has_failed_extension
+from controller.core.model.steps import Create, Install
+from controller.core.model.tags import SET_UP
+from controller.core.rollout.versions import known_templates
+
+if TYPE_CHECKING:
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+
+def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
+    """Return the new value of the tag ``evenkeel-set-up``; empty if it stays as it is.
+
+    To save writes, it changes only when no installation is in progress. It must exist before the first VM is created.
+    """
+    if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
+        return ""
+    created = [one for one in context.observed.managed if not one.adopted and serial_of(one.name)]
+    done = {one.name for one in created if one.set_up or _has_all(context, one)}
+    has_news = any(one.name in done and not one.set_up for one in created)
+    is_busy = draft.installing or any(isinstance(step, Install) for step in draft.steps)
+    # Without the tag, nothing would show after its removal that an extension had failed.
+    is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
+    is_needed = is_creating or any(has_failed_extension(one.instance) for one in created)
+    if not (has_news and not is_busy) and not (_is_missing(context) and is_needed):
+        return ""
+    below = context.open_serials.serials.floor
+    pending = {serial_of(one.name) or 0 for one in created if one.name not in done}
+    return format_set_up(below, {serial for serial in pending if serial < below})
+
+
+def _is_missing(context: PlanningContext) -> bool:
+    scale_set = context.observed.scale_set
+    return scale_set is None or SET_UP not in scale_set.tags
+
+
+def _has_all(context: PlanningContext, member: Member) -> bool:
+    pool = context.pools.get(member.name)
+    if pool is None and member in context.observed.warm:
+        pool = next((one for one in context.fleet.pools if one.name == (member.pool or "")), None)
+    if pool is None:
+        return False
+    progress = extension_progress(pool, member)
+    return progress.state is ExtensionState.COMPLETE

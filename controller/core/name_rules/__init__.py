@@ -1,1 +1,0 @@
-"""The names of VMs and hosts that a scale set was created with."""

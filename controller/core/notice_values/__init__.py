@@ -1,1 +1,0 @@
-"""Eviction notices as values."""

@@ -1,0 +1,1 @@
+"""Where VMs are created: zones and fault domains, sizes, quota, the Spot mix, subnets."""

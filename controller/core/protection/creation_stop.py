@@ -1,0 +1,61 @@
+"""What stops every creation in a pass: a ReadOnly lock, a suspension, or too many failed creations.
+
+If VMs whose creation failed cannot be deleted, each pass would add new ones. So creations stop when there are more of
+them than ``limits.overshoot`` and than desired VMs. Evicted VMs and a surplus of running VMs stop no creations: Azure
+evicts VMs as it likes, and one pool may need new VMs before another one can lose its old ones.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.protection import limits, locks, suspension
+from controller.spec.values import Process
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+
+
+def creation_stop(context: PlanningContext) -> Blocked | None:
+    """Why no VM may be created in this pass; None if VMs may be created."""
+    lock = locks.creation_lock(context.fleet.ref, context.observed.locks)
+    if lock is not None:
+        where = locks.describe_scope(context.fleet.ref, lock.scope)
+        return Blocked(Prevented.LOCKED, f"ReadOnly lock {where} forbids creating VMs")
+    suspended = suspension.block(context.fleet, Process.CREATE, context.now)
+    if suspended is not None:
+        return suspended
+    if is_overshot(context) and not limits.overridden(
+        context.fleet.limits, "overshoot", context.now
+    ):
+        return overshoot_block(context)
+    return None
+
+
+def is_overshot(context: PlanningContext) -> bool:
+    """Whether so many failed creations are left that none should follow.
+
+    They resume when there are fewer by ``overshoot_thaw``.
+    """
+    guards = context.fleet.limits
+    bound = max(guards.overshoot, context.fleet.replicas)
+    bound -= guards.overshoot_thaw if context.memory.overshoot_frozen else 0
+    return _failed_creations(context) > bound
+
+
+def overshoot_block(context: PlanningContext) -> Blocked:
+    """The plan's entry for a creation that is stopped because of failed ones."""
+    detail = f"{overshoot_words(context)}; no VM is created until they are deleted"
+    return Blocked(Prevented.OVERSHOOT, detail)
+
+
+def overshoot_words(context: PlanningContext) -> str:
+    """``the creation of 6 VMs failed, and they cannot be deleted``."""
+    return f"the creation of {_failed_creations(context)} VMs failed, and they cannot be deleted"
+
+
+def _failed_creations(context: PlanningContext) -> int:
+    phases = [classify(member.instance, context.now) for member in context.remains]
+    return phases.count(Phase.FAILED_CREATE)

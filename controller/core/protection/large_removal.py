@@ -1,0 +1,219 @@
+"""Whether the deletions of some minutes are a large removal, added up over all fleets that have something in common.
+
+One wrong change can shrink many fleets a little. So the deletions that specs request without an approval are added up by
+source, by resource group and by subscription. If one of these sums is large, each of its fleets waits for an approval.
+
+Everything is computed from specs and existing VMs. What they cannot show is in a tag of the scale set, because another
+process may continue: the number of VMs before the latest deletions, and whether a deletion is waiting.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.counts import as_requested, with_counts
+from controller.core.cleanup import fleet_deletion
+from controller.core.disruption.marks import marks_by_name
+from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify
+from controller.core.model.observed import Removal
+from controller.core.model.pools import assign_pools
+from controller.core.model.reasons import REPLACEMENTS, Prevented
+from controller.core.model.serials import read_open_serials
+from controller.core.model.tags import APPROVED, SCALED_IN, SUBSTITUTE_FOR, parse_time
+from controller.core.protection import approvals
+from controller.core.protection.deletion_blockers import find_deletion_blockers
+from controller.core.protection.limits import is_large_deletion, is_observe_only
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Approval, Plan
+    from controller.core.protection.approvals import UsedApprovals
+    from controller.spec.values import Fleet
+
+PERIOD = timedelta(minutes=30)
+"""Deletions of this period are added up."""
+_UNRECORDED = 3
+"""If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
+_LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
+_NOT_STAYING = frozenset({Phase.DELETING, *FAILED_OR_EVICTED})
+
+
+@dataclass(frozen=True, slots=True)
+class ScaleInRecord:
+    """The tag ``evenkeel-scaled-in``: the number of VMs ``before`` the deletions that began at ``since``.
+
+    ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
+    """
+
+    before: int = 0
+    since: datetime | None = None
+    waiting: str = ""
+    waiting_since: datetime | None = None
+
+    def before_now(self, now: datetime) -> int:
+        """The number of VMs before the deletions of the latest period; 0 if there were none."""
+        is_recent = self.since is not None and now - self.since <= PERIOD
+        return self.before if is_recent else 0
+
+
+def parse(value: str | None) -> ScaleInRecord:
+    """Parse ``before;since;waiting;waiting_since``. Invalid parts count as missing."""
+    before, since, waiting, waiting_since, *_ = [*(value or "").split(";"), "", "", ""]
+    number = int(before[:6]) if before.isascii() and before.isdigit() else 0
+    return ScaleInRecord(number, parse_time(since), waiting, parse_time(waiting_since))
+
+
+def format_record(record: ScaleInRecord) -> str:
+    """Return the value of the tag ``evenkeel-scaled-in``."""
+    since, waiting_since = (
+        one.isoformat(timespec="seconds") if one else ""
+        for one in (record.since, record.waiting_since)
+    )
+    return f"{record.before};{since};{record.waiting};{waiting_since}"
+
+
+def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
+    """Whether the spec asks for deletions now or after the hold time, so that the other fleets have to be known."""
+    is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
+    return is_scale_in or (fleet_deletion.is_requested(fleet) and bool(_vms(fleet, observed)))
+
+
+def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: datetime) -> Removal:
+    """Return how many VMs a fleet loses in this period without an approval. Others add it to their own.
+
+    VMs that are kept do not count: those with a lock or a hold, and those of a removed pool, whose deletion a person has to
+    approve. A deletion that is approved does not count either, because a person has decided about it. Neither does one that
+    has waited for approval for the whole period: otherwise, one forgotten request would hold every small deletion in the
+    subscription.
+    """
+    fleet, members = as_requested(with_counts(fleet, observed)), _count(fleet, observed, now)
+    tags = _tags(observed)
+    used, record = approvals.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
+    is_old = (
+        record.waiting in approvals.deletion_tokens(fleet, used.count)
+        and record.waiting_since is not None
+        and now - record.waiting_since > PERIOD
+    )
+    if is_observe_only(fleet) or is_old or approvals.is_given(fleet, used, now):
+        return Removal(groups, members, 0)
+    before = max(members, record.before_now(now))
+    outside, protected = _count_kept(fleet, observed, now)
+    removed = before - outside - max(protected, fleet_deletion.desired(fleet))
+    if not fleet.absent:
+        # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
+        removed -= min(max(0, members - fleet.replicas), _count_replaced(observed, now))
+    return Removal(groups, before, max(0, removed))
+
+
+def must_wait(
+    fleet: Fleet, observed: Observed, explicit: int, used: UsedApprovals, now: datetime
+) -> bool:
+    """Whether ``explicit`` deletions are part of a large removal, now or when they were first planned."""
+    if not explicit:
+        return False
+    record = parse(_tags(observed).get(SCALED_IN))
+    # Approvals of other fleets make the sums smaller. That must not release this one.
+    if record.waiting == approvals.deletion_token(fleet, used.count):
+        return True
+    members = _count(fleet, observed, now)
+    before = max(members, record.before_now(now))
+    removed = min(
+        before - members + explicit,
+        max(explicit, before - fleet_deletion.desired(as_requested(fleet))),
+    )
+    return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
+
+
+def new_tag_value(
+    fleet: Fleet, observed: Observed, approval: Approval | None, now: datetime, *, deleted: int
+) -> str:
+    """Return the new value of the tag ``evenkeel-scaled-in``; empty if it stays as it is.
+
+    ``deleted`` VMs are to be deleted on request.
+    """
+    found = parse(_tags(observed).get(SCALED_IN))
+    # No other deletion waits for the approval of a removed pool.
+    waits = approval is not None and not (approval.removes_pool and deleted)
+    if approval is not None and approval.given:
+        new = ScaleInRecord()
+    elif approval is not None and waits and (approval.in_large_removal or observed.others):
+        new = _with_waiting(found, approval.token, now)
+    elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
+        new = _with_deletion(found, _count(fleet, observed, now), now)
+    else:
+        new = replace(found, waiting="", waiting_since=None)
+    return format_record(new) if new != found else ""
+
+
+def _with_waiting(found: ScaleInRecord, token: str, now: datetime) -> ScaleInRecord:
+    if found.waiting == token and found.waiting_since is not None:
+        return found
+    return replace(found, waiting=token, waiting_since=now.replace(microsecond=0))
+
+
+def _with_deletion(found: ScaleInRecord, members: int, now: datetime) -> ScaleInRecord:
+    before = found.before_now(now)
+    if not before:
+        return ScaleInRecord(members, now.replace(microsecond=0))
+    return ScaleInRecord(max(before, members), found.since)
+
+
+def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
+    sums = {"": (own.before, own.removed)}
+    for other in others:
+        for group in other.groups:
+            before, removed = sums.get(group, sums[""])
+            sums[group] = (before + other.before, removed + other.removed)
+    return any(is_large_deletion(removed, before) for before, removed in sums.values())
+
+
+def _vms(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
+    """Warm VMs and those in quarantine are deleted with their fleet, and at night it may have no others."""
+    return observed.managed if fleet.absent else observed.owned
+
+
+def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
+    return len(_staying(fleet, observed, now))
+
+
+def _staying(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
+    """A Spot VM that a scale-in has deallocated looks like an evicted one."""
+    warm = {one.name for one in observed.warm}
+    return [
+        one
+        for one in _vms(fleet, observed)
+        if one.name in warm or classify(one.instance, now) not in _NOT_STAYING
+    ]
+
+
+def _count_replaced(observed: Observed, now: datetime) -> int:
+    """Count the VMs that are being replaced."""
+    marks = marks_by_name(observed)
+    replaced = {
+        name for name, mark in marks.items() if not mark.waits and mark.reason in REPLACEMENTS
+    }
+    replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
+    return sum(
+        one.name in replaced and classify(one.instance, now) not in _NOT_STAYING
+        for one in observed.owned
+    )
+
+
+def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:
+    """Count the VMs of removed pools, and those of other pools that are protected until a person changes something."""
+    staying = _staying(fleet, observed, now)
+    pools = assign_pools(fleet, observed.owned, now)
+    in_pools = [one.name for one in staying if fleet.absent or one.name in pools]
+    serials = read_open_serials(fleet, observed)
+    blockers = find_deletion_blockers(fleet, observed, serials, now).by_name
+    protected = sum(name in blockers and blockers[name].reason in _LASTING for name in in_pools)
+    return len(staying) - len(in_pools), protected
+
+
+def _tags(observed: Observed) -> Mapping[str, str]:
+    return observed.scale_set.tags if observed.scale_set else {}

@@ -1,0 +1,166 @@
+"""Keeps VMs that serve until enough others do.
+
+A scale-in leaves as many serving VMs as are desired, or as served before if these are fewer. This applies to the whole
+fleet and to each pool, and in each to two counts: the VMs that certainly serve, and those that may serve. With the
+first count alone, a fleet on which one extension failed everywhere would have no protection. A VM for which Azure shows no
+power state may be off, so it does not replace another one.
+
+So if one pool replaces another, its VMs are deleted one after the other, as the new ones start to serve.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.reasons import Prevented
+from controller.core.protection.deletion_blockers import DeletionBlocker
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+_MAY_SERVE = {
+    Answer.YES: (Answer.YES, Answer.UNKNOWN),
+    Answer.UNKNOWN: (Answer.UNKNOWN,),
+    Answer.NO: (),
+}
+"""The counts that a VM belongs to: that of the certainly serving VMs, and that of those that may serve."""
+
+
+@dataclass(frozen=True, slots=True)
+class Availability:
+    """How many VMs serve, while a plan chooses which VMs it deletes.
+
+    Attributes:
+        serving: Whether each VM serves.
+        pools: The name of the pool of each VM.
+        desired: Desired number of serving VMs by pool; None is the whole fleet.
+        present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool.
+        unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
+        with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
+        unseen: VMs without a power state, or being patched. They may be off, so they do not count, but may serve, so they are not deleted.
+        starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
+        unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
+    """
+
+    serving: Mapping[str, Answer]
+    pools: Mapping[str, str]
+    desired: Mapping[str | None, int]
+    present: Mapping[tuple[str | None, Answer], int]
+    unanswered: frozenset[str] = frozenset()
+    with_unanswered: Mapping[tuple[str | None, Answer], int] = field(default_factory=dict)
+    unseen: frozenset[str] = frozenset()
+    starting: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
+
+    def blocker(self, member: Member) -> DeletionBlocker | None:
+        """Why a VM is kept for availability; None if it may be deleted."""
+        counted = self.with_unanswered if member.name in self.unanswered else self.present
+        is_unseen = member.name in self.unseen
+        # With its power state, it might count as certainly serving.
+        serves = Answer.YES if is_unseen else self.serving[member.name]
+        for pool, answer in _counts(self.pools[member.name], serves):
+            present, desired = counted.get((pool, answer), 0), self.desired[pool]
+            if self.starting and pool is None and answer is Answer.UNKNOWN:
+                present -= self._starting_elsewhere(member.name)
+            if member.name not in (unreached := self.unreached.get(pool, ())):
+                present -= len(unreached)
+            # A VM that does not count itself needs one other less.
+            if present + is_unseen <= desired:
+                words = _words(pool, answer, present, desired)
+                return DeletionBlocker(Prevented.AVAILABILITY, words)
+        return None
+
+    def without(self, member: Member) -> Availability:
+        """Return the counts after the deletion of a VM."""
+        name, starting = member.name, self.starting
+        present, every = dict(self.present), dict(self.with_unanswered)
+        for key in self.counts(name):
+            every[key] -= 1
+            present[key] -= name not in self.unanswered
+        if name in starting.get(pool := self.pools[name], ()):
+            starting = {**starting, pool: starting[pool] - {name}}
+        return Availability(
+            self.serving,
+            self.pools,
+            self.desired,
+            present,
+            self.unanswered,
+            every,
+            self.unseen,
+            starting,
+            {where: names - {name} for where, names in self.unreached.items()},
+        )
+
+    def _starting_elsewhere(self, name: str) -> int:
+        """Count the starting VMs of other pools, unless this VM is starting, too."""
+        own = self.pools[name]
+        if name in self.starting.get(own, ()):
+            return 0
+        return sum(len(names) for pool, names in self.starting.items() if pool != own)
+
+    def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:
+        """Return the counts that include a VM: those of its pool and of the fleet."""
+        return () if name in self.unseen else _counts(self.pools[name], self.serving[name])
+
+
+@lru_cache(maxsize=256)
+def _counts(pool: str, serves: Answer) -> Sequence[tuple[str | None, Answer]]:
+    return tuple((where, answer) for answer in _MAY_SERVE[serves] for where in (pool, None))
+
+
+def count_serving(
+    context: PlanningContext, members: Sequence[Member], missing: int = 0
+) -> Availability:
+    """Count the VMs that serve. ``missing`` is how many fewer than desired the fleet may have for a while."""
+    unanswered = frozenset(name for name, _ in context.memory.unanswered_deletes)
+    serving = {one.name: context.serving[one.name] for one in members}
+    if not (context.fleet.quorum or context.fleet.identity):
+        serving |= dict.fromkeys(context.unreached & serving.keys(), Answer.NO)
+    desired: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
+    desired[None] = context.fleet.replicas
+    if missing:
+        desired[None] = max(1, context.fleet.replicas - missing)
+    pools = {name: pool.name for name, pool in context.pools.items()}
+    unseen = frozenset(
+        one.name
+        for one in members
+        if serving[one.name] is Answer.UNKNOWN
+        and (depends_on_unknown_power(one.instance) or context.health[one.name] is Answer.YES)
+    )
+    empty = Availability(serving, pools, desired, {}, unanswered, unseen=unseen)
+    every = Counter(key for name in serving for key in empty.counts(name))
+    leaving = Counter(key for name in unanswered & serving.keys() for key in empty.counts(name))
+    present = {key: number - leaving[key] for key, number in every.items()}
+    counted = (one for one in members if one.name not in unseen and one.name not in unanswered)
+    starting = _starting(context, counted) if len(context.fleet.pools) > 1 else {}
+    unreached: dict[str | None, frozenset[str]] = {}
+    for name in (context.unreached & serving.keys()) - unanswered:
+        for where in (pools[name], None) if serving[name] is Answer.YES else ():
+            unreached[where] = unreached.get(where, frozenset()) | {name}
+    return replace(
+        empty, present=present, with_unanswered=every, starting=starting, unreached=unreached
+    )
+
+
+def _starting(context: PlanningContext, members: Iterable[Member]) -> dict[str, frozenset[str]]:
+    found: dict[str, list[str]] = {}
+    for one in members:
+        may_serve = context.serving[one.name] is Answer.UNKNOWN
+        if may_serve and classify(one.instance, context.now) is Phase.RUNNING:
+            found.setdefault(context.pools[one.name].name, []).append(one.name)
+    return {pool: frozenset(names) for pool, names in found.items()}
+
+
+def _words(pool: str | None, answer: Answer, present: int, wanted: int) -> str:
+    where = f" of pool {pool}" if pool else ""
+    vms = f"{present} VM{where}" if present == 1 else f"{present} VMs{where}"
+    serve, run = ("serves", "is known to run") if present == 1 else ("serve", "are known to run")
+    only = "only " * (present < wanted)
+    return f"{only}{vms} {serve if answer is Answer.YES else run}, and {wanted} {'is' if wanted == 1 else 'are'} needed; more must serve before one is deleted"

@@ -1,0 +1,123 @@
+"""Keeps the majority of a voting group, such as an etcd cluster, through every scale-in.
+
+The VMs of all pools vote in one group. A VM may be deleted if the healthy VMs that remain are a majority of all
+that remain, and of the desired number: when voters move to another pool, some of the old ones stay until the new
+ones are ready. A VM that does not serve has no vote to lose, so it may always be deleted, unless it is only drained.
+Only one voter changes at a time, so no VM is deleted while another is being created or deleted.
+
+With an ``admit`` hook, only VMs that it confirms count as healthy, and a new voter changes until it is admitted.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Prevented
+from controller.core.protection import admitted
+from controller.core.protection.deletion_blockers import DeletionBlocker
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+
+def majority(voters: int) -> int:
+    """Number of votes that are a majority of ``voters``."""
+    return voters // 2 + 1
+
+
+@dataclass(frozen=True, slots=True)
+class VotingGroup:
+    """The voters that are left, while a plan chooses which VMs it deletes.
+
+    ``serving`` says of each VM whether it serves, ``healthy`` and ``left`` count voters. ``changing`` is a voter that
+    is being created or deleted, or empty. ``drained`` has the health of the voters that are drained and not broken.
+    """
+
+    serving: Mapping[str, Answer]
+    desired: int
+    healthy: int
+    left: int
+    changing: str
+    drained: Mapping[str, Answer]
+
+    def blocker(self, member: Member) -> DeletionBlocker | None:
+        """Why a voter is kept for the majority; None if it may be deleted."""
+        if self.changing:
+            words = f"{self.changing} is being created or deleted, and only one voter may change at a time"
+            return DeletionBlocker(Prevented.QUORUM, words)
+        is_drained = member.name in self.drained
+        if self.serving[member.name] is Answer.NO and not is_drained:
+            return None
+        after = self.without(member)
+        # A drain may leave a VM its vote. If this one has one to lose, the other drained ones have theirs, too.
+        others = sum(one is Answer.YES for one in after.drained.values()) if is_drained else 0
+        words = _too_few(after.healthy + others, after.left, self.desired)
+        return DeletionBlocker(Prevented.QUORUM, words) if words else None
+
+    def without(self, member: Member) -> VotingGroup:
+        """Return the group after the deletion of a voter."""
+        healthy = self.healthy - (self.serving[member.name] is Answer.YES)
+        drained = {name: one for name, one in self.drained.items() if name != member.name}
+        return replace(self, healthy=healthy, left=self.left - 1, drained=drained)
+
+
+def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGroup:
+    """Return the voting group of a fleet."""
+    by_phase = context.by_phase
+    # A VM whose deletion is stuck may still vote, so it counts however long that takes.
+    changing = (*by_phase.creating, *by_phase.deleting, *by_phase.stuck_deleting)
+    group = VotingGroup(
+        serving=context.serving,
+        desired=context.fleet.replicas,
+        healthy=sum(context.serving[member.name] is Answer.YES for member in voters),
+        left=len(voters),
+        changing=changing[0].name if changing else "",
+        drained={},
+    )
+    if not context.fleet.admit_hook:
+        return replace(group, drained=_drained(context, voters))
+    if not context.fleet.replicas:
+        # The last voters cannot be a majority of those that the database knows, and the spec wants none.
+        return replace(group, serving=dict.fromkeys(context.serving, Answer.NO))
+    joining = (one.name for one in voters if admitted.is_joining(context, one))
+    return replace(
+        group,
+        serving={**context.serving, **dict.fromkeys(_may_still_vote(context), Answer.UNKNOWN)},
+        changing=group.changing or next(joining, ""),
+    )
+
+
+def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, Answer]:
+    marks = context.marks
+    return {
+        one.name: context.health[one.name]
+        for one in voters
+        if one.name in marks and marks[one.name].has_no_traffic
+        if context.serving[one.name] is Answer.NO and context.health[one.name] is not Answer.NO
+        if not marks[one.name].is_in_progress(one.instance, context.now)
+    }
+
+
+def _may_still_vote(context: PlanningContext) -> list[str]:
+    """Return the VMs that do not serve, but may have a vote to lose: drained ones, and unhealthy ones that are recorded."""
+    return [
+        one.name
+        for one in context.by_phase.live
+        if context.serving[one.name] is Answer.NO
+        and (one.name in admitted.recorded(context) or context.health[one.name] is not Answer.NO)
+    ]
+
+
+def _too_few(healthy: int, left: int, wanted: int) -> str:
+    """Why the remaining healthy voters are no majority; empty if they are, or if no voters are left or desired."""
+    size = max(left, wanted)
+    if healthy >= majority(size) or not size:
+        return ""
+    if left >= wanted:
+        return f"{healthy} of the {left} remaining voters would be healthy; a majority is {majority(left)}"
+    return f"{healthy} of {wanted} desired voters would remain and be healthy; a majority is {majority(wanted)}"

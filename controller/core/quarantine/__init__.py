@@ -1,1 +1,0 @@
-"""VMs that are kept for analysis, without traffic, and do not count."""

@@ -1,1 +1,0 @@
-"""Replaces serving VMs: which ones, how many at a time, and when each is deleted."""

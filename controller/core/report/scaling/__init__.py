@@ -1,1 +1,0 @@
-"""What is reported about pools with ``autoscale`` or an override."""

@@ -1,0 +1,1 @@
+"""When the next pass over a fleet is made."""

@@ -1,0 +1,221 @@
+"""How far the rollout of each pool is, as recorded in a tag of the scale set: ``3f2a:9fa0c1R0;g71b0d2;f41``.
+
+Each entry has a digest of the pool's name, one of its template and sizes, the state and the step. Further fields follow after
+semicolons, each with a letter. With them, a new process continues a rollout or rolls it back.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values
+from controller.core.model.tags import ROLLOUT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from controller.core.model.observed import Observed
+    from controller.core.model.reasons import Blocked
+
+MAX_COUNTED = 8
+"""How many serial numbers of failed VMs are stored."""
+
+IMAGE_VERSION = r"[0-9A-Za-z._-]{1,40}"
+_ENTRY = re.compile(
+    r"(?P<key>[0-9a-f]{4}):(?P<target>[0-9a-f]{6})(?P<state>[IRDB])(?P<step>\d{1,3})(?P<more>(?:;[^;]+)*)"
+)
+_FIELDS = {
+    "p": "[pftinr]",
+    "g": "[0-9a-f]{6}",
+    "s": tag_values.TIME,
+    "f": r"\d{1,8}",
+    "o": r"\d{1,8}",
+    "h": "[0-9a-f]{3}",
+    "b": r"\d{1,8}",
+    "e": r"\d{1,8}",
+    "x": r"\d{1,6}(?:,\d{1,8})*",
+    "v": IMAGE_VERSION,
+    "w": IMAGE_VERSION,
+    "n": "",
+    "u": "",
+    "i": "",
+}
+
+
+class State(StrEnum):
+    """The state of a rollout."""
+
+    IDLE = "I"
+    """Nothing was edited since ``update`` was added. Outdated VMs are only reported."""
+    ROLLING = "R"
+    ROLLED_BACK = "B"
+    DONE = "D"
+
+
+class Pause(StrEnum):
+    """Why a rollout is paused."""
+
+    ASKED = "p"
+    FAILED = "f"
+    TEMPLATE_UNKNOWN = "t"
+    IMAGE_MISSING = "i"
+    NEEDS_REPLACEMENT = "n"
+    ROLLBACK_FAILED = "r"
+
+
+def word(value: State | Pause) -> str:
+    """Return a state or the cause of a pause as in outputs, such as ``RolledBack``."""
+    return value.name.title().replace("_", "")
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """How far the rollout of one pool is.
+
+    Attributes:
+        key: Identifies the pool.
+        target: Identifies the template and sizes of the spec.
+        state: The state.
+        step: The present step, from 0. After the steps of the spec comes one for all remaining VMs.
+        pause: Why it is paused; None if it is not.
+        good: Identifies the last template and sizes that were proven before ``target``.
+        serving_since: Since when the VMs of the step have served.
+        first: The first serial number that was given out after the rollout, or the rollback, began.
+        oldest: VMs with a lower serial number are outdated, whatever their template is.
+        before: VMs with a lower number may have a template that was only reported. A rollback leaves these alone.
+        edit: Counts the edits of the fleet. Pools that were edited together have the same number.
+        steps: Identifies the steps that ``step`` refers to; empty in the first.
+        failed: How many new VMs have failed.
+        counted: The serial numbers of the latest of them, so that none is counted twice.
+        image: The version of the image of ``target``, if its template says ``latest``.
+        good_image: The same for ``good``.
+        is_new: The template of ``target`` is not proven, so that each VM with it can fail.
+        is_undone: A person has rolled it back.
+        is_followed: A new version of the image has started it, not a person.
+        waits: Why it may not begin before other fleets are done. This is not stored.
+    """
+
+    key: str
+    target: str
+    state: State
+    step: int = 0
+    pause: Pause | None = None
+    good: str = ""
+    serving_since: datetime | None = None
+    first: int = 0
+    oldest: int = 0
+    failed: int = 0
+    counted: tuple[int, ...] = ()
+    image: str = ""
+    good_image: str = ""
+    is_new: bool = False
+    is_undone: bool = False
+    before: int = 0
+    edit: int = 0
+    steps: str = ""
+    is_followed: bool = False
+    waits: Blocked | None = None
+
+    @property
+    def text(self) -> str:
+        """The entry in the tag."""
+        failures = (self.failed, *self.counted) if self.failed or self.counted else ()
+        fields = {
+            "p": self.pause,
+            "g": self.good,
+            "s": self.serving_since and tag_values.format_time(self.serving_since),
+            "f": self.first,
+            "o": self.oldest,
+            "b": self.before,
+            "e": self.edit,
+            "h": self.steps,
+            "x": ",".join(map(str, failures)),
+            "v": self.image,
+            "w": self.good_image,
+        }
+        more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
+        flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
+        return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
+
+    @property
+    def changes_image(self) -> bool:
+        """Whether only the version of the image differs from the proven one, as after a restart with ``latest``."""
+        return (
+            self.good == self.target
+            and "" not in {self.image, self.good_image}
+            and self.image != self.good_image
+        )
+
+    @property
+    def has_earlier(self) -> bool:
+        """Whether there is something to return to."""
+        return self.good not in {"", self.target} or self.changes_image
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the template of the spec was rolled back, or the rollout was paused because its VMs failed."""
+        by_failure = self.pause not in {None, Pause.ASKED, Pause.NEEDS_REPLACEMENT}
+        return by_failure or self.state is State.ROLLED_BACK
+
+
+def key_of_pool(name: str) -> str:
+    """Identify a pool in the tag."""
+    return hashlib.sha256(name.encode()).hexdigest()[:4]
+
+
+def read_progress(observed: Observed) -> dict[str, Progress]:
+    """Return the entries on the scale set, by the keys of their pools."""
+    return parse_progress(tag_values.read(observed, ROLLOUT))
+
+
+def parse_progress(value: str | None) -> dict[str, Progress]:
+    """Parse the tag. Invalid entries are left out, so that their pools start again in state Idle."""
+    return {one.key: one for one in _entries(value or "")}
+
+
+@lru_cache(maxsize=64)
+def _entries(value: str) -> tuple[Progress, ...]:
+    return tuple(map(_progress, filter(None, map(_ENTRY.fullmatch, value.split()))))
+
+
+def _progress(entry: re.Match[str]) -> Progress:
+    # Fields of newer versions are ignored.
+    more = {
+        text[0]: text[1:]
+        for text in entry["more"].split(";")[1:]
+        if text[0] in _FIELDS and re.fullmatch(_FIELDS[text[0]], text[1:])
+    }
+    failed, *counted = map(int, more.get("x", "0").split(","))
+    return Progress(
+        key=entry["key"],
+        target=entry["target"],
+        state=State(entry["state"]),
+        step=int(entry["step"]),
+        pause=Pause(more["p"]) if "p" in more else None,
+        good=more.get("g", ""),
+        serving_since=tag_values.parse_time(more.get("s")),
+        first=int(more.get("f", 0)),
+        oldest=int(more.get("o", 0)),
+        before=int(more.get("b", 0)),
+        edit=int(more.get("e", 0)),
+        steps=more.get("h", ""),
+        failed=failed,
+        counted=tuple(counted),
+        image=more.get("v", ""),
+        good_image=more.get("w", ""),
+        is_new="n" in more,
+        is_undone="u" in more,
+        is_followed="i" in more,
+    )
+
+
+def format_progress(entries: Iterable[Progress]) -> str:
+    """Return the value of the tag. If there is no room for all pools, the last ones are only reported."""
+    parts = tag_values.split(" ".join(entry.text for entry in entries))
+    return " ".join(parts[: tag_values.MAX_PARTS])

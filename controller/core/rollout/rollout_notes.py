@@ -1,0 +1,351 @@
+"""How far the rollouts of a fleet are, and what they wait for. Notes, conditions, commands and the status page use these words."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.context import hook_answers
+from controller.core.disruption.outdated import not_serving, pause_of
+from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.disruptions import PoolRollout, Stage
+from controller.core.model.phrases import counted, time_of_day
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Create
+from controller.core.protection import suspension
+from controller.core.rollout import (
+    advance,
+    failures,
+    followed_images,
+    members,
+    sources,
+    steps,
+    versions,
+)
+from controller.core.rollout.changes import describe_changes
+from controller.core.rollout.progress import Pause, State, word
+from controller.core.scaling.kept_workers import is_switched_off
+from controller.spec.values import Process
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.disruptions import Disruption
+    from controller.core.model.observed import Observed
+    from controller.core.model.steps import Plan
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Pool
+
+WAITING = "Waiting"
+"""The state of a rollout that waits for other fleets, or until its deallocated VMs run."""
+_DEALLOCATED = "it continues when its deallocated VMs run again"
+NOT_STORED = "is not stored here"
+TAGS_LOST = (
+    "the scale set has lost the tags of Evenkeel, which writes them again; "
+    "rollouts, requests and operations that were not complete are forgotten"
+)
+
+_OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
+_ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
+"""What the later VMs of every rollout wait for."""
+
+
+def find_rollouts(context: PlanningContext, draft: PlanDraft) -> tuple[PoolRollout, ...]:
+    """Return the rollout of each pool. A fleet that is deleted or released has none."""
+    progress = {} if context.fleet.absent else advance.advance(context)
+    pools = (pool for pool in context.fleet.pools if pool.name in progress)
+    return tuple(_rollout(context, pool, progress[pool.name], draft) for pool in pools)
+
+
+def describe(one: PoolRollout) -> str:
+    """Say how far a rollout is and what it waits for; empty if it is complete, or no rollout was requested."""
+    if one.idle or not (one.outdated or one.proving or one.is_rolled_back):
+        return ""
+    where = f" of pool {one.pool}" if one.pool else ""
+    # During a surge there can be more.
+    done = min(one.updated, one.desired)
+    share = f"{done} of {counted(one.desired, 'VM')}"
+    if one.is_rolled_back:
+        why = "new VMs failed" if one.cause else "a person undid it"
+        verb = "has" if done == 1 else "have"
+        words = f"rollout{where} rolled back, because {why}: {share} {verb} the earlier template"
+        waits = one.waits if one.outdated else after_rollback(one)
+        return f"{words}; {waits}" if waits else words
+    verb = "is" if 1 in {done, one.desired} else "are"
+    words = f"rollout{where}: {share} {verb} up to date"
+    if one.state not in {word(State.DONE), WAITING}:
+        words += f", step {one.step} of {one.steps}"
+    if one.failed:
+        words += f", {one.failed} failed"
+    return f"{words}; {one.waits}" if one.waits else words
+
+
+def way_out(one: PoolRollout) -> str:
+    """Say what ends a rollback, apart from a restart. A followed image changes without an edit of the template."""
+    if one.changes and one.source == one.target:
+        return "add the version to update.image.skip, wait for the next one"
+    return "edit the template"
+
+
+def after_rollback(one: PoolRollout) -> str:
+    """Say what a person can do when a rollback is complete."""
+    return f"{way_out(one)}, or try again with `evenkeel rollout restart`"
+
+
+def describe_all(plan: Plan) -> str:
+    """Describe the rollouts of all pools that are not complete."""
+    return "; ".join(filter(None, map(describe, plan.rollouts)))
+
+
+def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator[str]:
+    """Describe the rollouts that are not complete, and images and templates that they lack."""
+    for one in rollouts:
+        if one.outdated and one.idle:
+            where = f" of pool {one.pool}" if one.pool else ""
+            verb = "is" if one.outdated == 1 else "are"
+            why = "for which no rollout is recorded"
+            if has_lost_tags(context.observed):
+                why = "and the scale set has lost the tags that recorded its rollout"
+            yield (
+                f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, {why}; "
+                f"to replace {'it' if one.outdated == 1 else 'them'}: `evenkeel rollout restart {context.fleet.title}`"
+            )
+        elif words := describe(one):
+            yield words
+        elif one.state == WAITING:
+            yield f"rollout{f' of pool {one.pool}' * bool(one.pool)}: {one.waits}"
+    for pool, progress in advance.running(context):
+        yield from _without_rollback(context, pool, progress)
+    yield from _missing_versions(context)
+    yield from image_notes(context)
+    if context.memory.store_error and rollouts and not context.observed.versions_error:
+        yield f"templates cannot be stored, so a new process could not roll back: {context.memory.store_error}"
+
+
+def image_notes(context: PlanningContext) -> Iterator[str]:
+    """Say which version of a followed image is next and when, and that the versions could not be read."""
+    if context.fleet.update.image is None or context.fleet.absent:
+        return
+    for pool in followed_images.unread_pools(context):
+        where = f" of pool {pool.name}" if pool.name else ""
+        yield f"the versions of the image{where} could not be read, so no new one is rolled out"
+    for pool, version, due in followed_images.next_versions(context, advance.advance(context)):
+        where, end = f" of pool {pool.name}" if pool.name else "", time_of_day(due, context.now)
+        yield f"version {version} of the image{where} is younger than update.image.minAgeDays until {end}"
+
+
+def has_lost_tags(observed: Observed) -> bool:
+    """Whether the scale set lacks the tags of Evenkeel, although it has VMs that Evenkeel created."""
+    is_bare = observed.scale_set is not None and observed.serials is None
+    return is_bare and any(not one.adopted for one in observed.owned)
+
+
+def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[str]:
+    if (
+        progress.state is not State.ROLLING
+        or progress.has_failed
+        or progress.good == progress.target
+    ):
+        return
+    obstacle, where = (
+        failures.rollback_obstacle(context, progress),
+        f" of pool {pool.name}" if pool.name else "",
+    )
+    if (
+        obstacle
+        and members.outdated(context, pool, progress)
+        and not context.observed.versions_error
+    ):
+        why = (
+            NOT_STORED
+            if obstacle is Pause.TEMPLATE_UNKNOWN
+            else "has an image that no longer exists"
+        )
+        yield f"the earlier template{where} {why}: all new VMs get the new one, and a failure pauses the rollout"
+
+
+def _missing_versions(context: PlanningContext) -> Iterator[str]:
+    for pool in context.fleet.pools if context.observed.missing_images else ():
+        progress = advance.advance(context).get(pool.name)
+        if (
+            progress
+            and progress.image
+            and not sources.existing_version(context, pool.template, progress.image)
+        ):
+            yield f"version {progress.image} of the image no longer exists, so new VMs get the latest one, which was not tried"
+
+
+def _rollout(
+    context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> PoolRollout:
+    found = _numbers(context, pool, progress)
+    if found.state == "Done" and progress.state is State.ROLLING and is_switched_off(context, pool):
+        first = progress.waits or Blocked(Prevented.SWITCHED_OFF, _DEALLOCATED)
+        return replace(found, state=WAITING, waits=first.detail, until=first.until)
+    if found.idle or not (found.outdated or found.proving):
+        return replace(found, held=found.is_rolled_back)
+    if stop := _stop(context, progress):
+        is_failure = progress.pause not in {None, Pause.ASKED}
+        return replace(found, waits=stop[0], until=stop[1], held=not is_failure, stuck=is_failure)
+    if progress.waits:
+        return replace(found, waits=progress.waits.detail, until=progress.waits.until)
+    skipped = steps.skipped(context, pool, progress)
+    is_baking = found.proving or (
+        steps.present_step(context.fleet, progress) and not steps.is_held(context, pool, progress)
+    )
+    if found.outdated == len(skipped) and not is_baking:
+        name, first = next(iter(skipped.items()))
+        until = min((one.until for one in skipped.values() if one.until), default=None)
+        return replace(found, waits=f"{name}: {first.detail}", until=until, held=True)
+    return _running(found, context, pool, progress, draft)
+
+
+def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRollout:
+    outdated, count = (
+        len(members.outdated(context, pool, progress)),
+        len(context.fleet.update.steps) + 1,
+    )
+    is_rollback, is_empty = progress.state is State.ROLLED_BACK, not (pool.replicas or outdated)
+    state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
+    shown = WAITING if progress.waits and not is_empty else word(state)
+    cause = "Failed" if is_rollback and not progress.is_undone else ""
+    return PoolRollout(
+        pool=pool.name,
+        state="Paused" if progress.pause and not is_rollback else shown,
+        step=min(progress.step + 1, count),
+        steps=count,
+        updated=sum(
+            classify(one.instance, context.now) is not Phase.CREATING
+            for one in members.updated(context, pool, progress)
+        ),
+        outdated=outdated,
+        desired=pool.replicas,
+        idle=state is State.IDLE,
+        proving=state is State.ROLLING and not outdated,
+        failed=progress.failed,
+        cause=word(progress.pause)
+        if progress.pause and progress.pause is not Pause.ASKED
+        else cause,
+        source=progress.good,
+        target=progress.target,
+        changes=_changes(context, pool, progress),
+        image_version=progress.good_image if is_rollback else progress.image,
+    )
+
+
+def _changes(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, ...]:
+    if progress.is_followed:
+        return (f"image.version {progress.good_image} -> {progress.image}",)
+    good = members.good_version(context, progress)
+    return describe_changes(good, versions.version_of(pool)) if good else ()
+
+
+def _stop(context: PlanningContext, progress: Progress) -> tuple[str, datetime | None] | None:
+    """Return how a rollout was paused or suspended, and until when; None if it was not."""
+    if paused := pause_of(progress):
+        return paused.detail, None
+    if context.fleet.suspended:
+        return "the fleet is suspended", None
+    for process in (Process.DRIFT, Process.CREATE, Process.DELETE):
+        if suspended := suspension.active(context.fleet, process, context.now):
+            return suspension.describe(suspended), suspended.until
+    return None
+
+
+def _running(
+    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> PoolRollout:
+    """Add what a rollout waits for, and whether it is stuck."""
+    own = [
+        one
+        for one in draft.disruptions
+        if one.pool == pool.name and one.reason in {Reason.DRIFTED, Reason.FAILED}
+    ]
+    is_creating = any(isinstance(one, Create) and one.pool == pool.name for one in draft.steps)
+    if is_creating or any(one.waits is None for one in own):
+        return found
+    if broken := not_serving(context, pool, progress):
+        # Without a time, the failure is not counted, or the VM is not replaced.
+        is_late = broken.until is None or broken.until <= context.now
+        is_stuck = is_late and not _is_moving(context, draft)
+        return replace(
+            found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_stuck
+        )
+    if starting := _starting(context, pool, progress):
+        return replace(found, waits=starting[0], until=starting[1])
+    if baking := _baking(context, pool, progress):
+        return replace(found, waits=baking[0], until=baking[1])
+    return _waiting(found, context, own, draft)
+
+
+def _starting(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> tuple[str, datetime | None] | None:
+    for one in members.staying(context, pool):
+        if classify(one.instance, context.now) is Phase.CREATING:
+            return f"{one.name} is being created", None
+    for one in members.updated(context, pool, progress):
+        if context.health[one.name] is Answer.UNKNOWN and members.is_new(one, progress):
+            until = failures.failing(context, pool, progress).get(one.name)
+            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
+            return (
+                f"{one.name} has the {which} template, and it is unknown whether it serves",
+                until,
+            )
+    return None
+
+
+def _baking(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> tuple[str, datetime | None] | None:
+    end = steps.baked_at(context.fleet, progress)
+    if end is not None and end > context.now:
+        return f"the new VMs must serve until {time_of_day(end, context.now)}", end
+    gate = steps.gate_call(context, pool, progress)
+    if gate is None:
+        return None
+    return (
+        f"the gate: {hook_answers.describe(gate, hook_answers.last_answer(context.memory, gate))}",
+        None,
+    )
+
+
+def _waiting(
+    found: PoolRollout, context: PlanningContext, own: Sequence[Disruption], draft: PlanDraft
+) -> PoolRollout:
+    """Add what the VM waits for that has come furthest. If that is a new VM, say why it cannot be created."""
+    waiting = [(one, one.waits) for one in own if one.waits and not one.waits.instance]
+    waiting.sort(
+        key=lambda pair: (
+            pair[0].stage is Stage.PENDING,
+            pair[1].reason in _ORDINARY,
+            pair[0].stage is Stage.MARKED,
+        )
+    )
+    uncreated = next(
+        (one for one in draft.blocked if one.instance is None and not one.optional), None
+    )
+    if uncreated and (not waiting or waiting[0][1].reason in {Prevented.AVAILABILITY, *_ORDINARY}):
+        return replace(found, waits=uncreated.detail, until=uncreated.until)
+    if not waiting:
+        other = next((one.waits for one in own if one.waits), None)
+        is_stuck = any(one.needs_person for one in own) and not _is_moving(context, draft)
+        if other is None:
+            return found
+        return replace(found, waits=other.detail, until=other.until, stuck=is_stuck)
+    first, waits = waiting[0]
+    is_stuck = (first.needs_person or waits.reason in _OUTAGES) and not _is_moving(context, draft)
+    subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
+    return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
+
+
+def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
+    return bool(
+        draft.steps
+        or context.by_phase.creating
+        or context.by_phase.deleting
+        or draft.leaving is not None
+    )

@@ -1,0 +1,218 @@
+"""The rollouts of all fleets at one moment, from their specs and the tags of their scale sets.
+
+Each fleet that waits asks the same overview, so the answers are computed once. Every process computes the same ones.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from dataclasses import dataclass, field
+from datetime import timedelta
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
+from controller.core.rollout import image_history, versions
+from controller.core.rollout.progress import State, key_of_pool, parse_progress
+from controller.core.rollout.wave_record import parse_record
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from datetime import datetime
+
+    from controller.core.model.waves import Policy
+    from controller.core.rollout.progress import Progress
+    from controller.core.rollout.wave_record import Record
+    from controller.spec.values import Fleet
+
+FAILURE_COUNTS_FOR = timedelta(days=1)
+"""How long a fleet whose rollout has failed counts as rolling, so that a bad template does not reach one fleet after the other."""
+
+_NAMED = 3
+_FAILED, _UNREAD = "failed", "cannot be read"
+_FROZEN, _SUSPENDED = "frozen", "suspended"
+_ROLLING, _WAITING = "rolling out", "not started"
+_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _ROLLING, _WAITING)
+
+
+@dataclass(frozen=True, slots=True)
+class Standing:
+    """One fleet. ``unfinished`` says why its wave is not complete; empty if that does not depend on it."""
+
+    fleet: Fleet
+    wave: int
+    unfinished: str
+    tags: Mapping[str, str] | None
+    record: Record | None = None
+    progress: Mapping[str, Progress] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Overview:
+    """All fleets with rollouts, as they were no earlier than at ``read_at``."""
+
+    policy: Policy
+    read_at: datetime
+    standings: tuple[Standing, ...]
+    _answers: dict[object, Blocked | None] = field(default_factory=dict, repr=False, compare=False)
+
+    def edit_obstacle(self, wave: int) -> Blocked | None:
+        """Return the first earlier wave that is not complete."""
+        if wave not in self._answers:
+            self._answers[wave] = next(filter(None, map(self._incomplete, range(wave))), None)
+        return self._answers[wave]
+
+    def image_obstacle(self, wave: int, image: str, version: str) -> Blocked | None:
+        """Return the first earlier wave whose fleets follow an image and have not proven a version."""
+        key = (wave, image, version)
+        if key not in self._answers:
+            found = (self._unproven(one, image, version) for one in range(wave))
+            self._answers[key] = next(filter(None, found), None)
+        return self._answers[key]
+
+    def limit_obstacle(self, fleet: Fleet, queued_at: datetime) -> Blocked | None:
+        """Return that too many fleets roll out, or have waited longer than this one."""
+        limit, (rolling, failed) = self.policy.max_rolling, self._counted
+        ahead = bisect_left(self._queue, (queued_at, fleet.ref.id.lower()))
+        if limit is None or len(rolling) + len(failed) + ahead < limit:
+            return None
+        parts = (
+            f"rolling out: {_some(rolling)}" if rolling else "",
+            f"failed in the last 24 hours: {_some(failed)}" if failed else "",
+            f"waiting longer: {ahead}" if ahead else "",
+        )
+        words = "; ".join(filter(None, parts))
+        return Blocked(Prevented.FLEETS_ROLLING, f"maxFleetsRolling is {limit} ({words})")
+
+    @cached_property
+    def _counted(self) -> tuple[list[str], list[str]]:
+        """The fleets that roll out or may do so, and those that have failed recently."""
+        rolling, failed = [], []
+        for one in self.standings:
+            record = one.record
+            if one.tags is None or (record and record.is_rolling):
+                rolling.append(one.fleet.title)
+            elif one.unfinished == _FAILED and record and record.since:
+                is_recent = self.read_at - record.since < FAILURE_COUNTS_FOR
+                failed += [one.fleet.title] * is_recent
+        return rolling, failed
+
+    @cached_property
+    def _queue(self) -> list[tuple[datetime, str]]:
+        return sorted(
+            (one.record.queued_at, one.fleet.ref.id.lower())
+            for one in self.standings
+            if one.record and one.record.queued_at
+            if not (one.fleet.suspended or one.fleet.is_frozen)
+        )
+
+    def _incomplete(self, wave: int) -> Blocked | None:
+        own = [one for one in self.standings if one.wave == wave]
+        ends = (one.record.done_at for one in own if one.record and one.record.done_at)
+        return self._obstacle(wave, [(one, one.unfinished) for one in own], ends, "the change")
+
+    def _unproven(self, wave: int, image: str, version: str) -> Blocked | None:
+        states: list[tuple[Standing, str]] = []
+        ends: list[datetime] = []
+        for one in self.standings:
+            if one.wave == wave and _follows(one, image):
+                why, end = _proof(one, image, version, self.read_at)
+                states.append((one, why))
+                ends += filter(None, [end])
+        return self._obstacle(wave, states, ends, f"version {version}")
+
+    def _obstacle(
+        self, wave: int, states: list[tuple[Standing, str]], ends: Iterable[datetime], what: str
+    ) -> Blocked | None:
+        name = self.policy.name_of(wave)
+        groups = {why: [one.fleet.title for one, its in states if its == why] for why in _ORDER}
+        if parts := [f"{why}: {_some(names)}" for why, names in groups.items() if names]:
+            return Blocked(Prevented.WAVE, f"{name} has not completed {what} ({'; '.join(parts)})")
+        last, bake = max(ends, default=None), self.policy.bake_of(wave)
+        if last is None or not bake or last + bake <= self.read_at:
+            return None
+        words = f"{name} has completed {what} and is in its bake time"
+        return Blocked(Prevented.WAVE, words, until=last + bake)
+
+
+def _some(names: list[str]) -> str:
+    more = len(names[_NAMED:])
+    return ", ".join(names[:_NAMED]) + (f" and {more} more" if more else "")
+
+
+def takes_part(fleet: Fleet) -> bool:
+    """Whether a fleet has rollouts."""
+    return fleet.update.rolling and not fleet.absent
+
+
+def is_edited(fleet: Fleet, progress: Mapping[str, Progress]) -> bool:
+    """Whether a pool has another template or other sizes than its scale set records."""
+    return any(
+        not versions.has_digest(versions.version_of(pool), known.target)
+        for pool in fleet.pools
+        if (known := progress.get(key_of_pool(pool.name)))
+    )
+
+
+def build_overview(
+    policy: Policy, found: Iterable[tuple[Fleet, Mapping[str, str] | None]], read_at: datetime
+) -> Overview:
+    """Return the overview of fleets with the tags of their scale sets; None for those that could not be read."""
+    standings = (_standing(policy, fleet, tags, read_at) for fleet, tags in found)
+    return Overview(policy, read_at, tuple(sorted(standings, key=lambda one: one.fleet.title)))
+
+
+def _standing(
+    policy: Policy, fleet: Fleet, tags: Mapping[str, str] | None, now: datetime
+) -> Standing:
+    wave = policy.wave_of(fleet.labels)
+    if tags is None:
+        return Standing(fleet, wave, _UNREAD, None)
+    record = parse_record(tags.get(WAVE), now)
+    progress = parse_progress(tag_values.joined(tags, ROLLOUT))
+    why = _unfinished(fleet, record, progress)
+    if fleet.suspended and why in {_ROLLING, _WAITING}:
+        why = _SUSPENDED
+    # The edit that the others have got may be in the spec that is not accepted.
+    return Standing(fleet, wave, why or _FROZEN * fleet.is_frozen, tags, record, progress)
+
+
+def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Progress]) -> str:
+    if any(one.has_failed for one in progress.values()):
+        return _FAILED
+    if record and record.is_rolling:
+        return _ROLLING
+    admitted = record.admitted if record else 0
+    waits = any(
+        one.state is State.ROLLING and one.edit > admitted and not one.is_followed
+        for one in progress.values()
+    )
+    return _WAITING if waits or is_edited(fleet, progress) else ""
+
+
+def _follows(one: Standing, image: str) -> bool:
+    """Whether a fleet follows an image. A pool that never had a VM has no version to follow from."""
+    return one.fleet.update.image is not None and any(
+        image_history.image_id(pool.template) == image
+        for pool in one.fleet.pools
+        if one.tags is None or ((its := one.progress.get(key_of_pool(pool.name))) and its.image)
+    )
+
+
+def _proof(one: Standing, image: str, version: str, now: datetime) -> tuple[str, datetime | None]:
+    """Return why a fleet has not proven a version, or when it has."""
+    if one.tags is None:
+        return _UNREAD, None
+    entries = image_history.of_image(
+        image_history.parse_history(tag_values.joined(one.tags, IMAGES), now), image
+    )
+    own = [its for its in one.progress.values() if its.is_followed and its.image == version]
+    if image_history.has_failed(entries, version) or any(its.has_failed for its in own):
+        return _FAILED, None
+    wanted = one.fleet.update.image
+    end = None if wanted and version in wanted.skip else image_history.proven_at(entries, version)
+    if end:
+        return "", end
+    return _ROLLING if own and one.record and one.record.is_rolling else _WAITING, None

@@ -1,1 +1,0 @@
-"""Safety rules of the planner for the whole fleet: limits, quorum, availability, network."""

@@ -1,0 +1,142 @@
+"""Deletes a few VMs before others serve in their place, if these need the room.
+
+If one pool replaces another, its VMs are kept until the new ones serve. With a quota, a subnet or a cap that has no room
+for both, nothing would ever happen. Then some old VMs are deleted early: one in twenty of the desired VMs, at least one,
+and never the last one that serves. The number applies to the fleet as a whole: more follow when new VMs serve.
+
+This helps only if the new VMs can use the room. So VMs are tried by size and priority, which decide about the quota, and then
+by pool and domain, which decide about subnets and caps.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer, depends_on_unknown_power
+from controller.core.model.reasons import Prevented
+from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.scaling.catalog_changes import catalog_after
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Blocked
+
+ONE_IN = 20
+_NO_ROOM = frozenset(
+    {
+        Prevented.QUOTA,
+        Prevented.SUBNET_FULL,
+        Prevented.NO_NAT_PORT,
+        Prevented.DOMAIN_CAP,
+        Prevented.SET_LIMIT,
+    }
+)
+
+
+def may_be_missing(
+    context: PlanningContext, staying: Sequence[Member], blocked: Sequence[Blocked]
+) -> int:
+    """Return how many serving VMs the fleet may lack while others are replaced; 0 if there is room for both."""
+    if all(one.reason is not Prevented.AVAILABILITY for one in blocked) or not lacks_room(blocked):
+        return 0
+    return missing_early(context, staying)
+
+
+def lacks_room(blocked: Sequence[Blocked]) -> bool:
+    """Whether creations wait for a quota, an address or a cap."""
+    return any(one.reason in _NO_ROOM for one in blocked)
+
+
+def missing_early(context: PlanningContext, staying: Sequence[Member]) -> int:
+    """Return how many serving VMs the fleet may lack if there is no room for both old and new ones."""
+    coming = {member.name for member in context.by_phase.creating}
+    present = Counter(context.pools[one.name].name for one in staying)
+    working = Counter(
+        context.pools[one.name].name
+        for one in staying
+        if context.serving[one.name] is not Answer.NO or one.name in coming
+    )
+    # VMs that stay off do not serve either, and nothing replaces them. Those of a pool that still lacks VMs do not
+    # count: if the new VMs do not work, the old ones must stay. Nor do those that are too many anyway.
+    off = sum(
+        max(0, pool.replicas - working[pool.name])
+        for pool in context.fleet.pools
+        if present[pool.name] >= pool.replicas
+    )
+    few = max(1, context.fleet.replicas // ONE_IN)
+    # If many are off, these may be the new ones, with a template that does not work. Then the old ones must stay, too. And
+    # if others serve in place of those that are off, the fleet lacks none yet.
+    every = (*staying, *context.by_phase.outside)
+    serving = sum(context.serving[one.name] is not Answer.NO for one in every)
+    return min(off, few, max(0, context.fleet.replicas - serving)) + few
+
+
+def spared(
+    context: PlanningContext, staying: Sequence[Member], group: Sequence[Member]
+) -> list[Member]:
+    """Return the VMs of a group of removed pools that the fleet can lack now, by both counts of ``Availability``."""
+    every = (*staying, *context.by_phase.outside)
+    answers = [
+        context.serving[one.name] for one in every if not depends_on_unknown_power(one.instance)
+    ]
+    sure, running = answers.count(Answer.YES), len(answers) - answers.count(Answer.NO)
+    least = max(1, context.fleet.replicas - missing_early(context, staying))
+    found: list[Member] = []
+    for member in group:
+        is_sure = context.serving[member.name] is Answer.YES
+        is_needed = running <= least or (is_sure and sure <= least)
+        if not is_needed and not depends_on_unknown_power(member.instance):
+            found.append(member)
+            running, sure = running - 1, sure - is_sure
+    return found
+
+
+@dataclass(frozen=True, slots=True)
+class OnlyThese:
+    """Keeps all VMs but those whose room may help."""
+
+    names: frozenset[str]
+
+    def blocker(self, member: Member) -> DeletionBlocker | None:
+        """Why a VM is kept; None if it may be deleted."""
+        words = "new VMs cannot use its room; it is kept until enough others serve"
+        is_useful = member.name in self.names
+        return None if is_useful else DeletionBlocker(Prevented.AVAILABILITY, words)
+
+    def without(self, member: Member) -> OnlyThese:
+        """Return the same rule: it does not depend on other deletions."""
+        del member
+        return self
+
+
+def by_room(context: PlanningContext, members: Sequence[Member]) -> Iterator[Sequence[Member]]:
+    """Yield groups of VMs that use the same kind of room, the largest groups first, and in the end all VMs."""
+    groups: dict[tuple[str, ...], list[Member]] = {}
+    for with_place in (False, True):
+        for one in members:
+            quota = (one.instance.size.lower(), one.instance.priority)
+            place = (one.pool or "", context.topology.domain_of(one)) if with_place else ()
+            groups.setdefault((*quota, *place), []).append(one)
+    by_names = {tuple(one.name for one in group): group for group in groups.values()}
+    yield from by_names.values()
+    if len(by_names) > 1:
+        yield members
+
+
+def without(context: PlanningContext, members: Sequence[Member]) -> PlanningContext:
+    """Return the context as it will be when some VMs are deleted, with the quota and addresses that they use."""
+    names = {member.name for member in members}
+    observed = context.observed
+    catalog = observed.catalog
+    if catalog is not None:
+        # The template of a removed pool is unknown.
+        first = context.fleet.pools[0]
+        deleted = [(member, context.pools.get(member.name, first)) for member in members]
+        catalog = catalog_after(catalog, deleted=deleted)
+    left = tuple(member for member in observed.members if member.name not in names)
+    return replace(context, observed=replace(observed, members=left, catalog=catalog))

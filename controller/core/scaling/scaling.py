@@ -1,0 +1,468 @@
+"""Scale each pool to its replicas: choose the VMs to delete, or the cells of new VMs.
+
+Each pool is spread evenly, and then the fleet as a whole: of several equally even distributions a pool gets the one
+that suits the other pools best. Because the pools depend on each other, they are planned repeatedly until nothing
+changes.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from controller.core.context import pending_deletions
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.topology import for_scale_in
+from controller.core.model.unclaimed import block as block_unclaimed
+from controller.core.placement import (
+    nat_ports,
+    network_preflight,
+    placement,
+    spot_mix,
+    subnet_choice,
+)
+from controller.core.placement.offerings import PoolOfferings, QuotaBudget
+from controller.core.protection import limits
+from controller.core.protection.creation_stop import creation_stop
+from controller.core.scaling import deletion_guards, early_deletion, victims
+from controller.core.scaling.new_budget import new_budget
+from controller.core.scaling.victim_order import VictimSelection
+from controller.spec.values import WhenUnsatisfiable
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Victim
+    from controller.core.placement.placement import PlacementChoice, PlacementResult
+    from controller.core.placement.spread import Layout
+    from controller.core.scaling.victim_order import VictimRank
+    from controller.core.scaling.victims import ChosenVictims, DeletionGuard
+    from controller.spec.values import Pool
+
+MAX_ROUNDS = 4
+"""How often all pools are planned at most. Two rounds are enough for nearly all fleets."""
+
+
+@dataclass(frozen=True, slots=True)
+class PoolChange:
+    """The changes of one pool.
+
+    ``after`` counts its VMs by domain when all its deletions are made, ``reachable`` after the most even plan of the
+    same size. ``deleted`` are the VMs of ``victims``, which have the reasons.
+    """
+
+    pool: Pool
+    after: Counter[str]
+    reachable: Counter[str]
+    placed: PlacementResult | None = None
+    deleted: tuple[Member, ...] = ()
+    blocked: tuple[Blocked, ...] = ()
+    chosen: ChosenVictims | None = None
+    victims: tuple[Victim, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class _ScaleIn:
+    """The scale-in of a pool, with those of its inputs that can differ between rounds."""
+
+    others: Counter[str]
+    guards: tuple[DeletionGuard, ...]
+    change: PoolChange
+
+
+@dataclass(slots=True)
+class _Round:
+    """One round, in which each pool is planned once.
+
+    Attributes:
+        context: Input of the plan.
+        staying: VMs that are not deleted for another reason.
+        after: VMs of each pool by domain, as planned in this round or the one before.
+        budget: Remaining quota.
+        room: How many more VMs fit into the scale set.
+        guards: Rules that keep VMs, after the deletions planned so far.
+        ranks: The ranks of VMs for a scale-in, which are the same in all rounds.
+        changes: Pools that are already planned in this round.
+        addresses: IP addresses used so far, by subnet and by backend pool.
+        created: The number of VMs placed so far with each template.
+        scale_ins: The last scale-in of each pool in any round, by pool name.
+    """
+
+    context: PlanningContext
+    staying: Sequence[Member]
+    after: dict[str, Counter[str]]
+    budget: QuotaBudget
+    room: int
+    guards: tuple[DeletionGuard, ...]
+    ranks: dict[str, VictimRank]
+    changes: list[PoolChange] = field(default_factory=list)
+    addresses: Counter[str] = field(default_factory=Counter)
+    created: list[tuple[Pool, int]] = field(default_factory=list)
+    scale_ins: dict[str, _ScaleIn] = field(default_factory=dict)
+
+    def others(self, pool: Pool) -> Counter[str]:
+        """Return the VMs of all other pools by domain."""
+        found: Counter[str] = Counter()
+        for name, counts in self.after.items():
+            if name != pool.name:
+                found += counts
+        return found
+
+    def take_room(self, pool: Pool, created: int) -> None:
+        """Count the places in the scale set and the addresses of new VMs."""
+        self.room -= created
+        self.created.append((pool, created))
+        for part, each in network_preflight.needs_of(pool).counted.items():
+            self.addresses[part] += each * created
+
+
+def scale(context: PlanningContext, staying: Sequence[Member]) -> tuple[PoolChange, ...]:
+    """Plan the changes of all pools, in the order of the spec."""
+    changes = _plan(context, staying)
+    blocked = _blocked(changes)
+    early: set[str] = set()
+    # While there is room for some new VMs, old ones can wait until these serve.
+    missing = early_deletion.may_be_missing(context, staying, blocked)
+    if missing and not _created(changes):
+        changes, early = _delete_early(context, staying, changes, missing)
+    return tuple(_explained(change, early) for change in changes)
+
+
+def _delete_early(
+    context: PlanningContext,
+    staying: Sequence[Member],
+    changes: tuple[PoolChange, ...],
+    missing: int,
+) -> tuple[tuple[PoolChange, ...], set[str]]:
+    """Return the changes with up to ``missing`` early deletions, and the names of these VMs."""
+    before = _victims(changes)
+    kept = {name for change in changes if change.chosen for name in change.chosen.kept}
+    waiting = [one for one in staying if one.name in kept and context.blockers.may_delete(one.name)]
+    if not makes_room(context, staying, waiting):
+        return changes, set()
+    for group in early_deletion.by_room(context, waiting):
+        only = early_deletion.OnlyThese(frozenset(one.name for one in group) | before)
+        earlier = _plan(context, staying, missing, (only,))
+        early = _victims(earlier) - before
+        deleted = [member for member in staying if member.name in early]
+        if deleted and makes_room(context, staying, deleted):
+            return earlier, early
+    return changes, set()
+
+
+def makes_room(
+    context: PlanningContext, staying: Sequence[Member], deleted: Sequence[Member]
+) -> bool:
+    """Whether new VMs can be created after these deletions."""
+    names = {member.name for member in deleted}
+    others = [member for member in staying if member.name not in names]
+    context = early_deletion.without(context, deleted)
+    where = context.fleet.placement
+    has_caps = where.max_per_domain is not None or where.max_percent_per_domain is not None
+    if has_caps or where.when_unsatisfiable is WhenUnsatisfiable.BLOCK:
+        return _created(_plan(context, others)) > 0
+    # Other pools only decide where VMs are created, not whether.
+    present = _present(context, others)
+    current = _new_round(context, others, present, (), {})
+    growing = [pool for pool in context.fleet.pools if present[pool.name].total() < pool.replicas]
+    # Placing the first VM is usually enough. If it has no room, one of the other priority may.
+    attempts = (replace(current, room=min(1, current.room)), current)
+    return any(_created([_change(attempt, pool)]) for attempt in attempts for pool in growing)
+
+
+def removed_early(context: PlanningContext, staying: Sequence[Member]) -> tuple[Member, ...]:
+    """Return the VMs of removed pools to delete before others serve in their place, because new VMs need their room.
+
+    As in ``scale``, these are one in twenty of the desired VMs, and only if that helps. VMs that are off come first.
+    """
+    changes = _plan(context, staying)
+    if _created(changes) or not early_deletion.lacks_room(_blocked(changes)):
+        return ()
+    deletable = [one for one in context.by_phase.outside if context.blockers.may_delete(one.name)]
+    off = [one for one in deletable if context.serving[one.name] is Answer.NO]
+    others = [one for one in deletable if context.serving[one.name] is not Answer.NO]
+    if not makes_room(context, staying, deletable):
+        return ()
+    for group in ((), *early_deletion.by_room(context, others)):
+        early = (*off, *early_deletion.spared(context, staying, group))
+        if early and makes_room(context, staying, early):
+            return early
+    return ()
+
+
+def _explained(change: PoolChange, early: Collection[str]) -> PoolChange:
+    """Add the reasons of the victims. Those of VMs that are deleted early also say why that is so."""
+    if change.chosen is None:
+        return change
+    words = "new VMs need its room"
+    explained = tuple(
+        replace(one, why=f"{one.why}; {words}") if one.instance in early else one
+        for one in change.chosen.explain()
+    )
+    return replace(change, victims=explained)
+
+
+def _victims(changes: Iterable[PoolChange]) -> set[str]:
+    return {member.name for change in changes for member in change.deleted}
+
+
+def _blocked(changes: Iterable[PoolChange]) -> list[Blocked]:
+    return [one for change in changes for one in change.blocked]
+
+
+def _created(changes: Iterable[PoolChange]) -> int:
+    return sum(len(change.placed.choices) for change in changes if change.placed)
+
+
+def _plan(
+    context: PlanningContext,
+    staying: Sequence[Member],
+    missing: int = 0,
+    more_guards: tuple[DeletionGuard, ...] = (),
+) -> tuple[PoolChange, ...]:
+    """Plan all pools until nothing changes. ``missing`` serving VMs may be deleted early."""
+    pools = context.fleet.pools
+    after = _present(context, staying)
+    guards: tuple[DeletionGuard, ...] = ()
+    if any(after[pool.name].total() > pool.replicas for pool in pools):
+        guards = (*deletion_guards.for_scale_in(context, staying, missing), *more_guards)
+    ranks: dict[str, VictimRank] = {}
+    scale_ins: dict[str, _ScaleIn] = {}
+    changes: list[PoolChange] = []
+    for _ in range(MAX_ROUNDS if len(pools) > 1 else 1):
+        before = dict(after)
+        current = _new_round(context, staying, after, guards, ranks)
+        changes = _plan_pools(replace(current, scale_ins=scale_ins))
+        # All others were planned with the result for the first pool already.
+        if all(after[pool.name] == before[pool.name] for pool in pools[1:]):
+            break
+    return tuple(changes)
+
+
+def _present(context: PlanningContext, staying: Sequence[Member]) -> dict[str, Counter[str]]:
+    pools = context.fleet.pools
+    return {pool.name: context.domains(context.members_of(pool, staying)) for pool in pools}
+
+
+def _new_round(
+    context: PlanningContext,
+    staying: Sequence[Member],
+    after: dict[str, Counter[str]],
+    guards: tuple[DeletionGuard, ...],
+    ranks: dict[str, VictimRank],
+) -> _Round:
+    room = limits.set_limit(context.fleet) - len(context.observed.members)
+    return _Round(context, staying, after, new_budget(context, staying), room, guards, ranks)
+
+
+def _plan_pools(current: _Round) -> list[PoolChange]:
+    for pool in current.context.fleet.pools:
+        change = _change(current, pool)
+        current.changes.append(change)
+        current.after[pool.name] = change.after
+    return current.changes
+
+
+def _change(current: _Round, pool: Pool) -> PoolChange:
+    members = current.context.members_of(pool, current.staying)
+    missing = pool.replicas - len(members)
+    if missing > 0:
+        return _grow_beside_unclaimed(current, pool, missing)
+    present = current.context.domains(members)
+    change = _shrink(current, pool, -missing) if missing else PoolChange(pool, present, present)
+    beside = current.context.members_of(pool, current.context.unclaimed)
+    if not beside:
+        return change
+    return replace(change, blocked=(*change.blocked, block_unclaimed(beside, 0)))
+
+
+def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolChange:
+    """Create the missing VMs, except as many as probably exist without being managed."""
+    context = current.context
+    beside = context.members_of(pool, context.unclaimed)
+    waiting = min(missing, len(beside))
+    if not waiting:
+        return _grow(current, pool, missing)
+    blocked = block_unclaimed(beside, waiting)
+    if waiting == missing:
+        present = context.domains(context.members_of(pool, current.staying))
+        return PoolChange(pool, present, present, blocked=(blocked,))
+    change = _grow(current, pool, missing - waiting)
+    return replace(change, blocked=(*change.blocked, blocked))
+
+
+def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
+    others, last = current.others(pool), current.scale_ins.get(pool.name)
+    if last is None or (last.others, last.guards) != (others, current.guards):
+        last = _ScaleIn(others, current.guards, _choose_victims(current, pool, units))
+        current.scale_ins[pool.name] = last
+    if last.change.chosen:
+        current.guards = last.change.chosen.guards
+    return last.change
+
+
+def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
+    topology = for_scale_in(current.context.fleet, current.context.topology, current.staying)
+    context = replace(current.context, topology=topology)
+    layout = context.layout(pool, current.staying, current.others(pool))
+    selection = VictimSelection(
+        pool=context.as_wanted(pool),
+        scale_in=context.fleet.scale_in,
+        topology=context.topology,
+        layout=layout,
+        members=context.members_of(pool, current.staying),
+        mix=spot_mix.targets(pool.spot, pool.replicas),
+        now=context.now,
+        unanswered=_requested_before(context),
+        ranks=current.ranks,
+        drained={name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN},
+    )
+    chosen = victims.choose(selection, units, context.blockers, current.guards)
+    # New VMs of other pools are placed as if those that wait for them were already deleted.
+    leaving = chosen.members
+    if chosen.blocked:
+        leaving = tuple(victims.chosen_in_the_end(selection, units, context.blockers))
+    lost = context.domains(leaving)
+    return PoolChange(
+        pool=pool,
+        after=layout.by_domain() - lost,
+        reachable=victims.reachable(selection, len(chosen.members), chosen.kept),
+        deleted=chosen.members,
+        blocked=chosen.blocked,
+        chosen=chosen,
+    )
+
+
+def _requested_before(context: PlanningContext) -> frozenset[str]:
+    """Return the VMs whose deletion was requested without success. It is requested again before any other."""
+    failed = {one.instance for one in context.memory.failed_deletes}
+    return frozenset(
+        {name for name, _ in context.memory.unanswered_deletes}
+        | {name for name in failed if context.blockers.may_delete(name)}
+    )
+
+
+def _grow(current: _Round, pool: Pool, units: int) -> PoolChange:
+    """Create VMs, with the last proven template beyond what the step of a rollout allows."""
+    source = current.context.sources.get(pool.name)
+    allowed = units if source is None or source.allowed is None else min(units, source.allowed)
+    if source is None or allowed == units:
+        return _create(current, pool, pool, units)
+    if source.earlier is None:
+        change = _create(current, pool, pool, allowed)
+        return replace(
+            change, blocked=(*change.blocked, *filter(None, [source.blocked] * (units - allowed)))
+        )
+    # These come first, because they replace VMs that are lost, and the others VMs that still serve.
+    earlier = replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
+    first = _create(current, pool, earlier, units - allowed)
+    choices = tuple(
+        replace(one, is_earlier=True) for one in (first.placed.choices if first.placed else ())
+    )
+    rest = (
+        _create(current, pool, pool, allowed, choices)
+        if allowed
+        else replace(first, placed=None, blocked=())
+    )
+    placed = placement.PlacementResult(
+        (*choices, *(rest.placed.choices if rest.placed else ())), ()
+    )
+    return replace(rest, placed=placed, blocked=(*first.blocked, *rest.blocked))
+
+
+def _create(
+    current: _Round, pool: Pool, version: Pool, units: int, before: Sequence[PlacementChoice] = ()
+) -> PoolChange:
+    """Place VMs of a pool with the template and sizes of ``version``, after those that were placed ``before``."""
+    context = current.context
+    layout = _layout_for_creation(current, pool, before)
+    present = layout.by_domain()
+    stop = creation_stop(context) or network_preflight.creation_blocker(context, version)
+    if stop:
+        return PoolChange(pool, present, present, blocked=(stop,) * units)
+    returning = () if before else pending_deletions.may_return(context, pool)[:units]
+    fitting, no_room = _with_room(current, version, units - len(returning))
+    taken = Counter(one.cell.domain for one in before)
+    request = placement.PlacementRequest(
+        pool=version,
+        placement=context.fleet.placement,
+        topology=context.topology,
+        layout=layout,
+        offers=PoolOfferings(version, context.observed.catalog, context.memory),
+        sizes=Counter(
+            member.instance.size.lower() for member in context.members_of(pool, current.staying)
+        ),
+        domain_room={name: room - taken[name] for name, room in _domain_room(current).items()},
+    )
+    placed = placement.place(request, fitting, current.budget)
+    current.take_room(version, len(placed.choices))
+    after = present + Counter(choice.cell.domain for choice in placed.choices)
+    blocked = (*placed.blocked, *returning, *no_room)
+    return PoolChange(pool, after, after, placed=placed, blocked=blocked)
+
+
+def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[PlacementChoice]) -> Layout:
+    """Return the distribution of a pool, with the VMs that were placed ``before``."""
+    context = current.context
+    layout = context.layout(pool, current.staying, current.others(pool))
+    if context.replacing:
+        # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
+        replaced = (one for one in context.by_phase.staying if one.name in context.replacing)
+        layout = replace(
+            layout,
+            active=Counter(layout.active) + context.domains(context.members_of(pool, replaced)),
+        )
+    if before:
+        counts = Counter(layout.counts)
+        counts.update(one.cell for one in before)
+        layout = replace(layout, counts=counts)
+    return layout
+
+
+def _with_room(current: _Round, pool: Pool, units: int) -> tuple[int, tuple[Blocked, ...]]:
+    """Return how many of ``units`` new VMs fit into the scale set and the network, and an entry for each other one."""
+    in_set = max(0, min(units, current.room))
+    addressed, no_address = _with_address(current, pool, in_set)
+    limit = limits.set_limit(current.context.fleet)
+    words = f"a scale set can have at most {limit} VMs, including unmanaged ones"
+    full = Blocked(Prevented.SET_LIMIT, words)
+    return addressed, (full,) * (units - in_set) + (no_address,) * (in_set - addressed)
+
+
+def _with_address(current: _Round, pool: Pool, units: int) -> tuple[int, Blocked]:
+    """Return how many of ``units`` new VMs get an IP address and their NAT ports, and why the others do not."""
+    catalog = current.context.observed.catalog
+    facts = catalog.network if catalog else None
+    left: int | None
+    if facts and any(one.subnets[1:] for one in current.context.fleet.pools):
+        left, reason = subnet_choice.room(facts, pool, units, current.created)
+    else:
+        left, reason = network_preflight.address_room(facts, pool, current.addresses)
+    fitting = units if left is None else min(units, left)
+    backend_pools = network_preflight.needs_of(pool).backend_pools
+    ports, rule = nat_ports.room(facts, backend_pools, current.addresses)
+    if ports is not None and ports < fitting:
+        return ports, Blocked(Prevented.NO_NAT_PORT, rule)
+    return fitting, Blocked(Prevented.SUBNET_FULL, reason)
+
+
+def _domain_room(current: _Round) -> dict[str, int]:
+    """Return how many more VMs each domain may get under the caps of the spec; empty without caps."""
+    context = current.context
+    where = context.fleet.placement
+    caps = [where.max_per_domain] if where.max_per_domain is not None else []
+    if where.max_percent_per_domain is not None:
+        caps.append(-(-context.fleet.replicas * where.max_percent_per_domain // 100))
+    if not caps:
+        return {}
+    # Unlike for the spread, VMs that wait for others to serve count until they are deleted.
+    deleted = _victims(current.changes)
+    present = context.domains(one for one in current.staying if one.name not in deleted)
+    for change in current.changes:
+        if change.placed:
+            present.update(choice.cell.domain for choice in change.placed.choices)
+    return {name: max(0, min(caps) - present[name]) for name in context.topology.eligible}

@@ -1,0 +1,202 @@
+"""The order in which VMs are deleted on scale-in, as far as it does not depend on the spread."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import IntEnum
+from functools import cached_property
+from typing import TYPE_CHECKING, NamedTuple
+
+from controller.core.model.availability import NOT_SERVING, Phase, classify
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR, created_from
+from controller.core.placement.spread import DeletePreference
+from controller.spec.values import VictimAge, VictimOrder
+from providers.base import Priority
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping, Sequence
+    from datetime import datetime
+
+    from controller.core.model.observed import Member
+    from controller.core.model.topology import Topology
+    from controller.core.placement.spread import Layout
+    from controller.spec.values import Pool, ScaleIn
+
+
+class Tier(IntEnum):
+    """Groups of VMs that are deleted one after the other, regardless of the spread."""
+
+    UNANSWERED = 0
+    """An earlier delete request got no response and may still arrive."""
+    NAMED = 1
+    """Named in ``scaleIn.remove``."""
+    NOT_SERVING = 2
+    """Not serving, under HealthFirst."""
+    DRAINED = 3
+    """Chosen by an earlier pass, and taken out of service."""
+    SUBSTITUTE = 4
+    """Created to replace a VM of the pool that is kept after all."""
+    OUTSIDE = 5
+    """In a domain that is not eligible."""
+    SPREAD = 6
+    """All others: the spread decides."""
+
+
+class Quality(IntEnum):
+    """Groups of VMs in one domain that are deleted one after the other."""
+
+    DEGRADED = 0
+    """Its last operation or an extension failed, under HealthFirst."""
+    OUTDATED = 1
+    """Created from an earlier template."""
+    CREATING = 2
+    GOOD = 3
+
+
+@dataclass(frozen=True)
+class VictimSelection:
+    """Everything that the choice of victims in one pool depends on.
+
+    Attributes:
+        pool: The pool.
+        scale_in: Scale-in settings of the spec.
+        topology: Domains of the fleet.
+        layout: Distribution of the VMs of the pool.
+        members: VMs of the pool, deletable or not.
+        mix: How many VMs of each priority should remain.
+        now: Time of the plan.
+        unanswered: VMs whose deletion was requested, and got no response or failed.
+        drained: VMs that are being drained for a scale-in.
+        ranks: The ranks found so far, by VM name.
+    """
+
+    pool: Pool
+    scale_in: ScaleIn
+    topology: Topology
+    layout: Layout
+    members: Sequence[Member]
+    mix: Mapping[Priority, int]
+    now: datetime
+    unanswered: Collection[str] = ()
+    drained: Collection[str] = ()
+    ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
+
+    @property
+    def age(self) -> VictimAge:
+        """Which VMs go first. With ``autoscale`` the newest, so that a wrong high value does not replace the others."""
+        return self.scale_in.age or (VictimAge.NEWEST if self.pool.autoscale else VictimAge.OLDEST)
+
+    @cached_property
+    def by_name(self) -> Mapping[str, Member]:
+        """The VMs of the pool by name."""
+        return {one.name: one for one in self.members}
+
+    @cached_property
+    def named(self) -> frozenset[str]:
+        """The names in ``scaleIn.remove``, in lower case."""
+        return frozenset(one.lower() for one in self.scale_in.remove)
+
+    @cached_property
+    def size_ranks(self) -> Mapping[str, int]:
+        """The rank of each size of the pool, by its name in lower case."""
+        return {choice.name.lower(): choice.rank for choice in self.pool.sizes}
+
+
+class VictimRank(NamedTuple):
+    """The rank of a VM among those in its cell. The lowest is deleted first.
+
+    ``size_rank`` is negative, so that the least preferred size comes first. ``age`` is in seconds, with a sign that
+    depends on ``scaleIn.age``. VMs of unknown age come after all others.
+    """
+
+    preference: DeletePreference
+    size_rank: int
+    age_unknown: bool
+    age: float
+    name: str
+
+
+def preference_of(selection: VictimSelection, member: Member) -> DeletePreference:
+    """Return what counts before the spread (the tier), and what counts directly after it."""
+    return rank_of(selection, member).preference
+
+
+def rank_of(selection: VictimSelection, member: Member) -> VictimRank:
+    """Return the rank of a VM among those in its cell."""
+    if member.name not in selection.ranks:
+        selection.ranks[member.name] = _rank(selection, member)
+    return selection.ranks[member.name]
+
+
+def _rank(selection: VictimSelection, member: Member) -> VictimRank:
+    preference = DeletePreference(
+        _tier(selection, member), quality_of(selection, member), member.deletion_cost
+    )
+    ranks = selection.size_ranks
+    rank = ranks.get(member.instance.size.lower(), max(ranks.values()) + 1)
+    created = member.instance.created_at
+    sign = 1 if selection.age is VictimAge.OLDEST else -1
+    age = sign * created.timestamp() if created else 0.0
+    return VictimRank(preference, -rank, created is None, age, member.name)
+
+
+def is_current(selection: VictimSelection, member: Member) -> bool:
+    """Whether a VM was created from the current template. An unknown template counts as current."""
+    return member.fingerprint is None or created_from(selection.pool.template, member.fingerprint)
+
+
+def quality_of(selection: VictimSelection, member: Member) -> Quality:
+    """Return what is wrong with a VM, apart from its place."""
+    phase = classify(member.instance, selection.now)
+    if phase is Phase.DEGRADED and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
+        return Quality.DEGRADED
+    if not is_current(selection, member):
+        return Quality.OUTDATED
+    return Quality.CREATING if phase is Phase.CREATING else Quality.GOOD
+
+
+def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
+    """Return how many Regular VMs may be deleted, so that ``baseRegular`` of them remain. Empty without a limit.
+
+    VMs that do not serve, or are deleted by name, may always be deleted.
+    """
+    spot = selection.pool.spot
+    if spot is None:
+        return {}
+    regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
+    above_base = len(regular) - min(spot.base_regular, selection.pool.replicas)
+    exempt = sum(preference_of(selection, one).tier < Tier.OUTSIDE for one in regular)
+    return {Priority.REGULAR: max(0, above_base, exempt)}
+
+
+def is_named(selection: VictimSelection, name: str) -> bool:
+    """Whether ``scaleIn.remove`` contains a VM."""
+    return name.lower() in selection.named
+
+
+def _is_substitute(selection: VictimSelection, member: Member) -> bool:
+    """Whether a VM was created in place of another that is kept. In a rollout, the one with the new template stays."""
+    original = member.instance.tags.get(SUBSTITUTE_FOR)
+    if original and (back := selection.by_name.get(original)):
+        return selection.topology.domain_of(back) in selection.topology.eligible
+    name = member.instance.tags.get(REPLACES)
+    replaced = selection.by_name.get(name) if name else None
+    if replaced is None:
+        return False
+    return is_current(selection, replaced) or not is_current(selection, member)
+
+
+def _tier(selection: VictimSelection, member: Member) -> Tier:
+    if member.name in selection.unanswered:
+        return Tier.UNANSWERED
+    if is_named(selection, member.name):
+        return Tier.NAMED
+    not_serving = classify(member.instance, selection.now) in NOT_SERVING
+    if not_serving and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
+        return Tier.NOT_SERVING
+    if member.name in selection.drained:
+        return Tier.DRAINED
+    if _is_substitute(selection, member):
+        return Tier.SUBSTITUTE
+    is_eligible = selection.topology.domain_of(member) in selection.topology.eligible
+    return Tier.SPREAD if is_eligible else Tier.OUTSIDE

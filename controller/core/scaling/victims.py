@@ -1,0 +1,275 @@
+"""Choose the VMs that a scale-in deletes.
+
+The order of importance is that of ``Tier``. Within the last tier the spread stays as even as possible; in the chosen
+domain the criteria are: the priority with too many VMs, the quality, a lower deletion cost, a less preferred size, the
+age, and the name.
+
+VMs that availability or the majority of a quorum needs are found while choosing: they are removed from the candidates,
+and the choice is made again. So VMs that do not serve are deleted instead, whatever the order is.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from itertools import accumulate
+from typing import TYPE_CHECKING, Protocol
+
+from controller.core.model.availability import depends_on_unknown_power
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.placement import spread
+from controller.core.placement.spread import Cell, DeletePreference, cell_of
+from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.scaling.victim_order import (
+    Tier,
+    VictimSelection,
+    is_named,
+    most_deleted,
+    preference_of,
+    rank_of,
+)
+from controller.core.scaling.victim_reasons import explain
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Victim
+    from controller.core.protection.deletion_blockers import DeletionBlockers
+
+_NO_SUBSTITUTE = DeletionBlocker(
+    Prevented.POWER_UNKNOWN,
+    "Azure shows no power state for it, so it is not deleted in place of a VM that serves",
+)
+
+
+class DeletionGuard(Protocol):
+    """A rule that depends on which VMs are deleted together. Guards are immutable."""
+
+    def blocker(self, member: Member) -> DeletionBlocker | None:
+        """Why a VM must not be deleted in addition to the others; None if it may be."""
+
+    def without(self, member: Member) -> DeletionGuard:
+        """Return the guard after the deletion of a VM."""
+
+
+@dataclass(frozen=True, slots=True)
+class ChosenVictims:
+    """Victims in the order of deletion, and one entry for each VM that should be deleted but must not be.
+
+    ``kept`` are all VMs that must not be deleted, ``guards`` the rules after the deletion of the victims. The victims
+    are the first VMs of ``rows`` in each of ``cells``.
+    """
+
+    members: tuple[Member, ...]
+    blocked: tuple[Blocked, ...]
+    kept: Mapping[str, DeletionBlocker]
+    guards: tuple[DeletionGuard, ...]
+    selection: VictimSelection
+    rows: Mapping[Cell, Sequence[Member]]
+    cells: tuple[Cell, ...]
+
+    def explain(self) -> tuple[Victim, ...]:
+        """Return the victims with their reasons."""
+        return explain(self.selection, self.rows, self.cells)
+
+
+def choose(
+    selection: VictimSelection,
+    units: int,
+    blockers: DeletionBlockers,
+    guards: Sequence[DeletionGuard] = (),
+) -> ChosenVictims:
+    """Choose up to ``units`` victims among the VMs that may be deleted."""
+    kept = {
+        one.name: blockers.by_name[one.name]
+        for one in selection.members
+        if not blockers.may_delete(one.name)
+    }
+    candidates = [one for one in selection.members if one.name not in kept]
+    # The usual case while new VMs are awaited: none may be deleted.
+    if all(_first_blocker(guards, one) for one in candidates):
+        kept |= _check(candidates, (), guards)[0]
+    while True:
+        candidates = [one for one in selection.members if one.name not in kept]
+        rows = _rows(selection, candidates)
+        cells = _cells(selection, rows, _deletions_left(selection, units, kept))
+        chosen = _first_in(rows, cells)
+        refused, after = _check(chosen, candidates, guards)
+        if not refused:
+            break
+        taken = refused.keys() | {one.name for one in chosen}
+        if substitutes := [one for one in candidates if one.name not in taken]:
+            reordered = _substitutable_last(selection, chosen, substitutes, after)
+            refused = _check(reordered, candidates, guards)[0] or refused
+        kept |= refused
+    return ChosenVictims(
+        members=tuple(chosen),
+        blocked=tuple(_blocked(selection, units - len(cells), kept)),
+        kept=kept,
+        guards=after,
+        selection=selection,
+        rows=rows,
+        cells=cells,
+    )
+
+
+def chosen_in_the_end(
+    selection: VictimSelection, units: int, blockers: DeletionBlockers
+) -> Sequence[Member]:
+    """Return the VMs that are deleted once no guard keeps any of them."""
+    if units >= len(selection.members):
+        return [one for one in selection.members if blockers.may_delete(one.name)]
+    return choose(selection, units, blockers).members
+
+
+def reachable(
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
+) -> Counter[str]:
+    """Count the VMs by domain after the most even deletion of ``units`` VMs that are not ``kept``."""
+    if not units:
+        return selection.layout.by_domain()
+    deletable = Counter(
+        cell_of(selection.topology, one) for one in selection.members if one.name not in kept
+    )
+    equal = {cell: [DeletePreference(Tier.SPREAD)] * number for cell, number in deletable.items()}
+    lost = Counter(cell.domain for cell in _shrink(selection, equal, units))
+    return selection.layout.by_domain() - lost
+
+
+def _deletions_left(
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
+) -> int:
+    """Return how many VMs may be deleted now, if ``units`` are to be deleted in the end.
+
+    A kept VM counts as deleted if an earlier delete request for it may still take effect, or if it is named in
+    ``scaleIn.remove``: no other VM is deleted in its place.
+    """
+    unanswered = sum(name in kept for name in selection.unanswered)
+    named = [one.name for one in selection.members if is_named(selection, one.name)]
+    deletable = sum(name not in kept for name in named)
+    left = max(0, units - unanswered)
+    return min(left, deletable) + max(0, left - len(named))
+
+
+def _check(
+    chosen: Sequence[Member], candidates: Iterable[Member], guards: Sequence[DeletionGuard]
+) -> tuple[dict[str, DeletionBlocker], tuple[DeletionGuard, ...]]:
+    """Return the VMs that the guards keep, if they keep any of the chosen ones, and the guards after the deletions."""
+    refused: dict[str, DeletionBlocker] = {}
+    after = tuple(guards)
+    allowed: set[str] = set()
+    for member in chosen:
+        blocker = _first_blocker(after, member)
+        if blocker:
+            refused[member.name] = blocker
+        else:
+            after = tuple(guard.without(member) for guard in after)
+            allowed.add(member.name)
+    if refused:
+        for member in candidates:
+            if member.name not in allowed and member.name not in refused:
+                blocker = _first_blocker(after, member)
+                if blocker is None and depends_on_unknown_power(member.instance):
+                    blocker = _NO_SUBSTITUTE
+                if blocker:
+                    refused[member.name] = blocker
+    return refused, after
+
+
+def _substitutable_last(
+    selection: VictimSelection,
+    chosen: Sequence[Member],
+    substitutes: Iterable[Member],
+    exhausted: Sequence[DeletionGuard],
+) -> list[Member]:
+    """Move the VMs to the end in whose place another VM of the same cell can be deleted.
+
+    The guards keep the last VMs, and keeping these does not change the spread.
+    """
+    spare = Counter(cell_of(selection.topology, one) for one in substitutes)
+    last: set[str] = set()
+    for member in reversed(chosen):
+        cell = cell_of(selection.topology, member)
+        is_for_spread = preference_of(selection, member).tier == Tier.SPREAD
+        if spare[cell] and is_for_spread and _first_blocker(exhausted, member):
+            spare[cell] -= 1
+            last.add(member.name)
+    return sorted(chosen, key=lambda one: one.name in last)
+
+
+def _first_blocker(guards: Iterable[DeletionGuard], member: Member) -> DeletionBlocker | None:
+    for guard in guards:
+        if blocker := guard.blocker(member):
+            return blocker
+    return None
+
+
+def _rows(selection: VictimSelection, members: Iterable[Member]) -> dict[Cell, list[Member]]:
+    """Return VMs by cell, in the order in which they are deleted."""
+    rows: dict[Cell, list[Member]] = {}
+    for member in sorted(members, key=lambda one: rank_of(selection, one)):
+        rows.setdefault(cell_of(selection.topology, member), []).append(member)
+    return rows
+
+
+def _first_in(rows: Mapping[Cell, Sequence[Member]], cells: Iterable[Cell]) -> list[Member]:
+    """Return for each cell the first VM of its row that is left."""
+    taken: Counter[Cell] = Counter()
+    members: list[Member] = []
+    for cell in cells:
+        members.append(rows[cell][taken[cell]])
+        taken[cell] += 1
+    return members
+
+
+def _cells(
+    selection: VictimSelection, rows: Mapping[Cell, Sequence[Member]], units: int
+) -> tuple[Cell, ...]:
+    candidates = {
+        cell: [preference_of(selection, one) for one in row] for cell, row in rows.items()
+    }
+    if selection.pool.autoscale is not None:
+        candidates = _with_ages(selection, rows, candidates)
+    return _shrink(selection, candidates, units)
+
+
+def _with_ages(
+    selection: VictimSelection,
+    rows: Mapping[Cell, Sequence[Member]],
+    candidates: Mapping[Cell, Sequence[DeletePreference]],
+) -> dict[Cell, list[DeletePreference]]:
+    """Let the age decide between equal domains too, so that a scale-in can undo exactly the scale-out before it."""
+    ranks = (rank_of(selection, one) for row in rows.values() for one in row)
+    by_age = sorted(ranks, key=lambda one: (one.age_unknown, one.age, one.name))
+    places = {one.name: place for place, one in enumerate(by_age)}
+    # The search needs costs that do not fall along a row.
+    ages = {cell: accumulate((places[one.name] for one in row), max) for cell, row in rows.items()}
+    return {
+        cell: [one._replace(age=age) for one, age in zip(row, ages[cell], strict=True)]
+        for cell, row in candidates.items()
+    }
+
+
+def _shrink(
+    selection: VictimSelection, candidates: Mapping[Cell, Sequence[DeletePreference]], units: int
+) -> tuple[Cell, ...]:
+    return spread.shrink(
+        selection.layout, candidates, selection.mix, units, most=most_deleted(selection)
+    )
+
+
+def _blocked(
+    selection: VictimSelection, missing: int, kept: Mapping[str, DeletionBlocker]
+) -> Iterable[Blocked]:
+    """Return the VMs that would be deleted if they were not kept: named ones, and as many as are missing."""
+    members = [one for one in selection.members if one.name in kept]
+    names = [one.name for one in members if is_named(selection, one.name)]
+    if missing >= len(members):
+        names += [one.name for one in members]
+    elif missing > 0:
+        rows = _rows(selection, members)
+        names += [one.name for one in _first_in(rows, _cells(selection, rows, missing))]
+    for name in dict.fromkeys(names):
+        blocker = kept[name]
+        yield Blocked(blocker.reason, blocker.detail, name, blocker.until)

@@ -1,0 +1,128 @@
+"""Scales a fleet with ``identity``: a pool has the slots from 1 to its replicas, and a scale-in begins with the highest."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values, tags
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Create, Delete, Victim
+from controller.core.protection.min_serving import count_serving
+from controller.core.protection.quorum import voting_group
+from controller.core.stateful import filling, inventory, record
+from controller.core.stateful.names import disk_named, disks_of, slot_of
+from providers.slots import ResourceState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.scaling.victims import DeletionGuard
+    from controller.core.stateful.names import Slot
+    from controller.spec.values import Pool
+
+_NO_ROOM = Blocked(
+    Prevented.SLOT, f"the tag {tags.SLOTS} has no room to record more disks; split the fleet"
+)
+
+
+def scale(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+    """Add the steps after which each wanted slot has one VM, and no other slot has any."""
+    _scale_in(context, draft, staying)
+    grow(context, draft, context.fleet.pools)
+
+
+def grow(context: PlanningContext, draft: PlanDraft, pools: Sequence[Pool]) -> None:
+    """Add the steps for the slots of these pools that have no VM, and record their disks."""
+    filling.fill_slots(context, draft, pools)
+    _explain_taken_slots(context, draft)
+    text = _record(context, draft)
+    if not record.fits(text):
+        draft.steps = [step for step in draft.steps if not isinstance(step, Create)]
+        draft.blocked.append(_NO_ROOM)
+    elif text != tag_values.read(context.observed, tags.SLOTS):
+        draft.records[tags.SLOTS] = text
+
+
+def _scale_in(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+    if not context.surplus():
+        return
+    guards: list[DeletionGuard] = [count_serving(context, staying, 0)]
+    if context.fleet.quorum:
+        guards.append(voting_group(context, (*staying, *context.by_phase.outside)))
+    for pool in context.fleet.pools:
+        members = context.members_of(pool, staying)
+        left = len(members) - pool.replicas
+        victims: list[Victim] = []
+        for slot, member in _above_replicas(context, pool, members):
+            if len(victims) >= left:
+                break
+            blockers = (one.blocker(member) for one in guards)
+            found = context.blockers.by_name.get(member.name) or next(filter(None, blockers), None)
+            if found:
+                draft.blocked.append(Blocked(found.reason, found.detail, member.name, found.until))
+                continue
+            guards = [one.without(member) for one in guards]
+            why = f"slot {slot.key} is not needed for {pool.replicas} replicas; its disks and NICs are kept"
+            victims.append(Victim(member.name, why))
+            draft.deleted.append(member)
+        if victims:
+            draft.steps.append(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
+            draft.explicit += victims
+
+
+def _above_replicas(
+    context: PlanningContext, pool: Pool, members: Sequence[Member]
+) -> list[tuple[Slot, Member]]:
+    slots = ((slot_of(context.fleet.ref, one.instance), one) for one in members)
+    above = [(slot, one) for slot, one in slots if slot and slot.number > pool.replicas]
+    return sorted(above, key=lambda one: one[0], reverse=True)
+
+
+def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
+    """Say which slots wait for a VM that does not count. Elsewhere such a VM is replaced while it still exists."""
+    kept = {one.name for one in context.remains}
+    draft.blocked = [
+        replace(one, optional=False) if one.instance in kept else one for one in draft.blocked
+    ]
+    draft.blocked += _of_unmanaged(context)
+
+
+def _of_unmanaged(context: PlanningContext) -> Iterator[Blocked]:
+    replicas = {pool.name: pool.replicas for pool in context.fleet.pools}
+    for member in context.by_phase.unmanaged:
+        slot = slot_of(context.fleet.ref, member.instance)
+        if slot and slot.number <= replicas.get(slot.pool, 0):
+            words = f"slot {slot.key} is used by {member.name}, which is not managed; add the VM to spec.adopt, or delete it"
+            yield Blocked(Prevented.SLOT, words)
+
+
+def _record(context: PlanningContext, draft: PlanDraft) -> str:
+    """Return the record with the disks that VMs have or are about to get. Nothing is ever removed from it."""
+    ref = context.fleet.ref
+    new = (one for step in draft.steps if isinstance(step, Create) for one in step.attached)
+    return record.format_record(
+        (
+            *inventory.recorded(context),
+            *(disk for one in context.observed.owned for disk in disks_of(ref, one.instance)),
+            *(disk for one in new if (disk := disk_named(ref, one))),
+        )
+    )
+
+
+def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    """Say which resources slots wait for, and remind of a consent that is no longer needed."""
+    for key, resources in context.observed.slots.items() if draft.preparing else ():
+        for one in resources:
+            if one.state is ResourceState.BUSY:
+                yield f"slot {key} waits until Azure has completed the change of {one.name}"
+            elif one.used_by:
+                yield f"slot {key} waits until {one.name} is detached from {one.used_by.rpartition('/')[2]}"
+    identity = context.fleet.identity
+    taken = (slot_of(context.fleet.ref, one.instance) for one in context.by_phase.staying)
+    for slot in sorted(filter(None, taken)) if identity and identity.start_empty else ():
+        if inventory.may_start_empty(context, slot):
+            yield f"slot {slot.key} has a VM; remove it from identity.startEmpty, or a lost disk is replaced by an empty one"

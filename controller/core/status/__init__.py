@@ -1,0 +1,1 @@
+"""What is reported about a fleet: conditions, events, notes and alerts."""

@@ -1,0 +1,103 @@
+"""The unhealthy, stopped and failed VMs of a fleet: the cause, since when, and whether a person has to act."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.marks import marks_by_name
+from controller.core.lifecycle import extensions
+from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase, classify
+from controller.core.protection.limits import is_observe_only
+from controller.core.status.remedies import remedy_of
+from controller.core.status.status import ConditionStatus, MemberProblem
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.core.status.status import Status
+    from controller.spec.values import Fleet
+    from providers.base import Failure, Instance
+
+PROBLEM_PHASES = NOT_SERVING | {Phase.DEGRADED}
+
+_FAILED = frozenset({Phase.FAILED, Phase.DEGRADED, Phase.FAILED_CREATE})
+_CAUSES = {
+    Phase.UNHEALTHY: "the Application Health extension reports it as unhealthy",
+    Phase.EVICTED: "Azure evicted this Spot VM",
+    Phase.HUNG: "its creation has not completed in time",
+}
+
+
+def with_problems(
+    status: Status,
+    fleet: Fleet,
+    observed: Observed,
+    plan: Plan,
+    first_seen: Iterable[tuple[str, Phase, datetime]] = (),
+) -> Status:
+    """Add the problems of single VMs to a status, those that need a person first.
+
+    ``first_seen`` says when VMs were first observed in a phase. Of several times for one VM, the earliest counts.
+    """
+    now = observed.observed_at
+    phases = ((one, classify(one.instance, now)) for one in observed.abnormal)
+    found = [(member, phase) for member, phase in phases if phase in PROBLEM_PHASES]
+    if not found:
+        return status
+    earliest = {(name, phase): at for name, phase, at in sorted(first_seen, reverse=True)}
+    # The scale set's tag says since when a VM has not served, but not in which state.
+    marks = marks_by_name(observed)
+    is_ready = any(
+        one.type == "Ready" and one.status is ConditionStatus.TRUE for one in status.conditions
+    )
+    problems = []
+    for member, phase in found:
+        mark = marks.get(member.name)
+        on_request = phase is Phase.STOPPED and mark is not None and mark.is_by_person
+        problem = _problem(member, phase, earliest.get((member.name, phase)), now, on_request)
+        remedy = remedy_of(fleet, plan, member, now, on_request=on_request)
+        # An evicted or failed VM that is kept does no harm if another one has taken its place.
+        is_replaced = is_ready and phase in FAILED_OR_EVICTED
+        needs_person = remedy.needs_person and not (is_observe_only(fleet) or is_replaced)
+        problems.append(replace(problem, remedy=remedy.words, needs_person=needs_person))
+    problems.sort(key=lambda one: (not one.needs_person, one.instance))
+    return replace(status, problems=tuple(problems))
+
+
+def failure_of(instance: Instance) -> Failure | None:
+    """Return why the last operation on a VM, or one of its extensions, has failed."""
+    return instance.failure or extensions.failure_of(instance)
+
+
+def _problem(
+    member: Member, phase: Phase, seen: datetime | None, now: datetime, on_request: bool
+) -> MemberProblem:
+    instance = member.instance
+    failure = failure_of(instance) if phase in _FAILED else None
+    began = instance.created_at if phase is Phase.HUNG else failure and failure.at
+    return MemberProblem(
+        instance=member.name,
+        phase=phase,
+        cause=_cause(instance, phase, failure, on_request=on_request),
+        since=began or (seen if seen and seen < now else None),
+        is_exact=began is not None,
+        failure=failure,
+    )
+
+
+def _cause(instance: Instance, phase: Phase, failure: Failure | None, *, on_request: bool) -> str:
+    if failure is not None:
+        return f"{failure.code}: {' '.join(failure.message.split())}"
+    if phase is not Phase.STOPPED:
+        return _CAUSES.get(phase, "its last operation failed, and Azure gives no reason")
+    is_deallocated = instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
+    if on_request:
+        return f"a person ran `evenkeel {'deallocate' if is_deallocated else 'stop'}`"
+    if is_deallocated:
+        return "it was deallocated; Azure's activity log says by whom"
+    return "it has shut down or was powered off; Azure still charges for it"

@@ -1,0 +1,415 @@
+"""Whether a fleet matches its spec: the wanted number of VMs is ready, made as the spec wants, and nothing needs manual action.
+
+Commands, conditions, metrics and the status page all use this definition, and name what is missing.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.counts import with_counts
+from controller.core.disruption import disruption_notes
+from controller.core.disruption.marks import out_of_service
+from controller.core.lifecycle.extensions import template_extensions
+from controller.core.lifecycle.serving import member_serves
+from controller.core.model.availability import (
+    LEAVING,
+    Answer,
+    Phase,
+    classify,
+    is_being_stopped,
+    serves,
+)
+from controller.core.model.disruptions import Stage
+from controller.core.model.existing_set import as_it_exists, unchangeable
+from controller.core.model.phrases import counted, some
+from controller.core.model.pools import assign_pools
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.steps import Install, Sweep, Tag
+from controller.core.rollout import rollout_notes
+from controller.spec.values import Action, DeletionPolicy
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+    from datetime import datetime
+
+    from controller.core.model.disruptions import Disruption
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet, Pool
+
+NOT_AS_DESIRED = "NotAsDesired"
+OUTDATED = "Outdated"
+MIGRATING = "Migrating"
+CANNOT_BE_CHANGED = "CannotBeChanged"
+APPROVAL_NEEDED = "ApprovalNeeded"
+ROLLED_BACK = "RolledBack"
+DRAINED = "InstancesDrained"
+
+_REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
+_BEHIND_OTHERS = frozenset(
+    {
+        Prevented.AVAILABILITY,
+        Prevented.BUDGET,
+        Prevented.ROLLOUT_STEP,
+        Prevented.OTHER_ZONE,
+        Prevented.QUORUM,
+    }
+)
+"""Waits that end only when the work on another VM does."""
+
+_NEEDS_PERSON = {
+    Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
+    Phase.FAILED: ("InstancesFailed", "has failed", "have failed"),
+    Phase.DEGRADED: (
+        "InstancesFailed",
+        "has a failed operation or extension",
+        "have a failed operation or extension",
+    ),
+}
+"""Phases that Evenkeel does not end, because a VM may hold data: their reason, and the words for one VM and for several."""
+
+INSTANCES_NEED_PERSON = frozenset(reason for reason, *_ in _NEEDS_PERSON.values())
+
+
+@dataclass(frozen=True, slots=True)
+class Mismatch:
+    """One reason why a fleet does not match its spec.
+
+    ``message`` names what is missing; it is empty if the number of running VMs says it all. ``lasting``: only a person can
+    end it. ``unknown``: the fleet may match, but Azure does not show it. ``stalls``: a change does not continue.
+    """
+
+    reason: str
+    message: str = ""
+    lasting: bool = False
+    unknown: bool = False
+    stalls: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Running:
+    """The VMs that certainly serve, and those of which it is unknown because Azure shows no power state.
+
+    ``pools`` has the pool of each managed VM by its name. VMs of a removed pool have none. ``by_pool`` counts the VMs of
+    both kinds by pool: those of one pool cannot replace those of another.
+    """
+
+    certain: tuple[Member, ...]
+    without_power_state: tuple[Member, ...]
+    pools: Mapping[str, Pool]
+    by_pool: Counter[str]
+
+
+def running_vms(fleet: Fleet, observed: Observed) -> Running:
+    """Find the managed VMs that run."""
+    now = observed.observed_at
+    pools = assign_pools(fleet, observed.owned, now)
+    certain: list[Member] = []
+    without_power_state: list[Member] = []
+    out = out_of_service(observed)
+    has_extensions = any(map(template_extensions, fleet.pools))
+    for member in [one for one in observed.owned if one.name not in out]:
+        # The usual case.
+        if member.is_normal and not (has_extensions or member.template):
+            certain.append(member)
+            continue
+        pool = pools.get(member.name)
+        answer = member_serves(pool, member, now) if pool else serves(member.instance, now)
+        if answer is Answer.YES:
+            certain.append(member)
+        elif member.instance.power_state is PowerState.UNKNOWN and (
+            classify(member.instance, now) is Phase.RUNNING
+        ):
+            without_power_state.append(member)
+    both = (*certain, *without_power_state)
+    by_pool = Counter([pools[one.name].name for one in both if one.name in pools])
+    return Running(tuple(certain), tuple(without_power_state), pools, by_pool)
+
+
+def find_mismatches(
+    fleet: Fleet, observed: Observed, plan: Plan, running: Running
+) -> tuple[Mismatch, ...]:
+    """Return why a fleet does not match its spec, the most important reason first; empty if it matches.
+
+    A released fleet always matches. ``running`` are the VMs that ``running_vms`` finds for the counts in force.
+    """
+    if is_released(fleet):
+        return ()
+    existing = with_counts(as_it_exists(fleet, observed.scale_set), observed)
+    found = (
+        *_rolled_back(plan),
+        *_migration(plan),
+        *_numbers(existing, observed, running, plan),
+        *_needing_person(observed, plan),
+        *_unhealthy(observed, plan),
+        *_unadmitted(observed, plan),
+        *_left_to_person(observed, plan),
+        *_fixed(fleet, observed),
+        *_outdated(fleet, observed, plan),
+        *_outside(existing, observed),
+        *_without_power_state(running),
+    )
+    return (*found, *_blocked(plan, is_explained=bool(found)))
+
+
+def is_released(fleet: Fleet) -> bool:
+    """Whether the spec releases the fleet: its VMs are kept and no longer managed."""
+    return fleet.absent and fleet.deletion_policy is DeletionPolicy.RETAIN
+
+
+def tag_differences(fleet: Fleet, observed: Observed) -> dict[str, tuple[str, ...]]:
+    """Return the VMs whose tags differ from ``spec.tags``, by the name of the tag.
+
+    Adopted VMs keep their own. Those of VMs that are being deleted or replaced do not matter.
+    """
+    found: dict[str, list[str]] = {}
+    for member in observed.owned if fleet.tags else ():
+        if member.adopted or classify(member.instance, observed.observed_at) in LEAVING:
+            continue
+        present = {name.lower(): value for name, value in member.instance.tags.items()}
+        for name, value in fleet.tags.items():
+            if present.get(name.lower()) != value:
+                found.setdefault(name, []).append(member.name)
+    return {name: tuple(vms) for name, vms in found.items()}
+
+
+def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...]]:
+    """Return the stopped and failed VMs that only a person can bring back, by phase.
+
+    VMs that are replaced or deleted need no manual action.
+    """
+    if not plan.desired:
+        return {}
+    now: datetime = observed.observed_at
+    leaving = {*plan.remains, *plan.victims}
+    leaving.update(one.instance for one in plan.disruptions if _is_automatic(one))
+    found: dict[Phase, list[str]] = {}
+    for member in observed.abnormal:
+        phase = classify(member.instance, now)
+        is_kept = member.name not in leaving and not is_being_stopped(member.instance)
+        if phase in _NEEDS_PERSON and is_kept:
+            found.setdefault(phase, []).append(member.name)
+    return {phase: tuple(names) for phase, names in found.items()}
+
+
+def _is_automatic(one: Disruption) -> bool:
+    """Whether Evenkeel will do something with a VM without a person."""
+    return one.is_outstanding and not one.needs_person and not disruption_notes.is_forbidden(one)
+
+
+def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
+    """The VMs will not get the template of the spec."""
+    for one in plan.rollouts:
+        if one.is_rolled_back:
+            yield Mismatch(
+                ROLLED_BACK,
+                rollout_notes.describe(one),
+                lasting=not one.outdated or one.held or one.stuck,
+            )
+
+
+def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """VMs that a person has drained, and those with which a drain, a repair or an operation does not continue."""
+    drained = [
+        one.instance
+        for one in plan.disruptions
+        if one.stage is Stage.RESTING and one.action is Action.DRAIN and one.reason is Reason.ASKED
+    ]
+    if drained:
+        yield Mismatch(
+            DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
+        )
+    stuck = [
+        one for one in plan.disruptions if one.needs_person and one.reason is not Reason.DRIFTED
+    ]
+    first = min(stuck, key=lambda one: one.stage is Stage.PENDING, default=None)
+    if first and first.waits and (first.is_outstanding or first.stage is Stage.RESTING):
+        words = f"{first.instance} {disruption_notes.describe(first, observed.observed_at)}"
+        yield Mismatch(first.waits.reason.value, words, lasting=True, stalls=True)
+
+
+def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> Iterator[Mismatch]:
+    by_pool = running.by_pool
+    short = [pool for pool in fleet.pools if by_pool[pool.name] < pool.replicas]
+    if (plan.desired and short) or plan.observed != plan.desired:
+        lasting = fleet.suspended or _needs_only_persons(observed, running, plan)
+        lasting = lasting or not will_change(plan)
+        words = ["the fleet is suspended"] if fleet.suspended else []
+        if short and len(fleet.pools) > 1:
+            # The fleet's numbers can be right while one pool has too many VMs and another too few.
+            pools = [f"pool {one.name}: {by_pool[one.name]} of {one.replicas}" for one in short]
+            words.append(some(pools))
+        words += [] if fleet.suspended else _rollouts(plan)
+        yield Mismatch(NOT_AS_DESIRED, "; ".join(words), lasting)
+    elif is_changing(plan):
+        rollout = "; ".join(_rollouts(plan)) or "changes are planned or in progress"
+        continues = will_change(plan)
+        yield Mismatch(NOT_AS_DESIRED if continues else OUTDATED, rollout, lasting=not continues)
+
+
+def _rollouts(plan: Plan) -> list[str]:
+    """Describe the rollouts that are not complete. A rollback is a mismatch of its own."""
+    return list(
+        filter(
+            None, (rollout_notes.describe(one) for one in plan.rollouts if not one.is_rolled_back)
+        )
+    )
+
+
+def is_changing(plan: Plan) -> bool:
+    """Whether changes are planned or in progress. The cleanup of orphaned resources does not count."""
+    is_rolling = plan.rolling or any(one.proving for one in plan.rollouts)
+    is_disrupting = any(
+        one.is_outstanding and (one.stage is not Stage.PENDING or one.reason in _REQUESTS)
+        for one in plan.disruptions
+    )
+    return bool(is_rolling or is_disrupting or _is_moving(plan))
+
+
+def _is_moving(plan: Plan) -> bool:
+    # Warm VMs do not serve, so they do not count.
+    steps = any(
+        not (isinstance(one, Sweep) or one.reason is Reason.WARM_POOL)
+        for one in plan.steps
+        if not (isinstance(one, Install) and one.instance in plan.warming)
+    )
+    in_progress = plan.creating or plan.deleting or plan.installing or plan.scale_set_deleting
+    # A plan that only drops the marks of finished work changes no VM.
+    return bool(
+        steps or in_progress or plan.is_migrating or (plan.leaving is not None and plan.disruptions)
+    )
+
+
+def will_change(plan: Plan) -> bool:
+    """Whether changes continue without a person. A rollout can be paused, or new VMs do not serve."""
+    rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
+    if _is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
+        return True
+    if not (
+        rollouts or plan.broken_successors or any(one.needs_person for one in plan.disruptions)
+    ):
+        return True
+    # A paused rollout completes the replacements that have begun. One that is stuck does not.
+    is_stuck = bool(plan.broken_successors) or any(one.stuck for one in rollouts)
+    return any(
+        _is_automatic(one)
+        and not (
+            one.waits
+            and one.waits.reason in _BEHIND_OTHERS
+            and (is_stuck or one.stage is Stage.PENDING)
+        )
+        for one in plan.disruptions
+        if one.stage is not Stage.PENDING or one.reason is not Reason.DRIFTED
+    )
+
+
+def _needs_only_persons(observed: Observed, running: Running, plan: Plan) -> bool:
+    """Whether all VMs exist, and only a person can bring back those that do not run."""
+    stopped = sum(len(names) for names in needing_person(observed, plan).values())
+    stopped += sum(
+        one.stage is Stage.RESTING and one.action is Action.DRAIN for one in plan.disruptions
+    )
+    present = len(running.certain) + len(running.without_power_state) + stopped
+    return plan.observed == plan.desired <= present
+
+
+def _needing_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    for phase, names in needing_person(observed, plan).items():
+        reason, for_one, for_several = _NEEDS_PERSON[phase]
+        words = for_one if len(names) == 1 else for_several
+        yield Mismatch(reason, f"{some(names)} {words}", lasting=True)
+
+
+def _unhealthy(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """Unhealthy VMs that are kept. They may recover without a person."""
+    given_up = {
+        one.instance for one in plan.disruptions if one.needs_person and one.stage is Stage.RESTING
+    }
+    names = [
+        one.name
+        for one in observed.abnormal
+        if classify(one.instance, observed.observed_at) is Phase.UNHEALTHY
+        and one.name not in plan.victims
+        and one.name not in given_up
+    ]
+    if plan.desired and names:
+        words = f"{some(names)} {'is' if len(names) == 1 else 'are'} unhealthy"
+        yield Mismatch("InstancesUnhealthy", words)
+
+
+def _migration(plan: Plan) -> Iterator[Mismatch]:
+    found = plan.migration
+    if found and (found.is_moving or found.state not in {"Complete", "Undone"}):
+        yield Mismatch(MIGRATING, found.message, lasting=not (found.is_running or found.is_moving))
+
+
+def _unadmitted(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    if plan.unadmitted:
+        names, first = [one.instance or "" for one in plan.unadmitted], plan.unadmitted[0]
+        words = f"{some(names)} {'is' if len(names) == 1 else 'are'} not admitted: {first.detail}"
+        stalls = all(one.until and one.until <= observed.observed_at for one in plan.unadmitted)
+        words += "; no majority is admitted, so check the hook and the database" * stalls
+        yield Mismatch(first.reason.value, words, stalls=stalls)
+
+
+def _fixed(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
+    for sentence in unchangeable(fleet, observed.scale_set):
+        yield Mismatch(CANNOT_BE_CHANGED, sentence, lasting=True)
+
+
+def _outdated(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    # The VMs that a rollout replaces are part of its own message.
+    rolling, rolled_back = (
+        set(plan.rolling),
+        {one.pool for one in plan.rollouts if one.is_rolled_back},
+    )
+    if rolled_back:
+        rolling.update(one.name for one in observed.owned if (one.pool or "") in rolled_back)
+    older = [one.instance for one in plan.drift if one.instance not in rolling]
+    if older:
+        verb = "differs" if len(older) == 1 else "differ"
+        yield Mismatch(OUTDATED, f"{some(older)} {verb} from the template", lasting=True)
+    is_tagging = any(step.reason is Reason.DRIFTED for step in plan.steps if type(step) is Tag)
+    for name, vms in () if is_tagging else tag_differences(fleet, observed).items():
+        verb = "has" if len(vms) == 1 else "have"
+        yield Mismatch(OUTDATED, f"{some(vms)} {verb} another tag {name}", lasting=True)
+
+
+def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
+    """VMs in zones that were removed from the spec. Only rebalancing moves them, but a scale-in deletes these first."""
+    found: dict[str, list[str]] = {}
+    zones = fleet.placement.zones
+    for member in (
+        [one for one in observed.owned if one.instance.zone not in zones] if zones else ()
+    ):
+        zone = member.instance.zone
+        is_staying = classify(member.instance, observed.observed_at) not in LEAVING
+        if zone and is_staying and not member.adopted:
+            found.setdefault(zone, []).append(member.name)
+    for zone, names in sorted(found.items()):
+        verb = "is" if len(names) == 1 else "are"
+        words = f"{some(names)} {verb} in zone {zone}, which is not in spec.placement.zones"
+        yield Mismatch(OUTDATED, words, lasting=fleet.rebalance is None)
+
+
+def _without_power_state(running: Running) -> Iterator[Mismatch]:
+    count = len(running.without_power_state)
+    if count:
+        words = f"Azure shows no power state for {counted(count, 'VM')}"
+        yield Mismatch(Prevented.POWER_UNKNOWN.value, words, unknown=True)
+
+
+def _blocked(plan: Plan, *, is_explained: bool) -> Iterator[Mismatch]:
+    """Changes that are blocked or wait for approval. Their own conditions have the details."""
+    if plan.awaits_approval:
+        yield Mismatch(APPROVAL_NEEDED, "waiting for approval", lasting=True)
+    if plan.obstacles:
+        first, count = plan.obstacles[0], len(plan.obstacles)
+        words = "" if is_explained else f"{counted(count, 'change')} blocked"
+        yield Mismatch(
+            first.reason.value, words, lasting=all(one.until is None for one in plan.obstacles)
+        )

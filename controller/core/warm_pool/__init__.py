@@ -1,0 +1,1 @@
+"""Warm pools: deallocated VMs that a scale-out starts first."""

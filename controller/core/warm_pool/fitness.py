@@ -1,0 +1,116 @@
+"""Which VMs may be in a warm pool, and how many."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.memory_updates import failure_of
+from controller.core.lifecycle.extensions import ExtensionState, extension_progress
+from controller.core.lifecycle.serving import member_serves
+from controller.core.model.availability import CREATION_TIMEOUT, Answer
+from controller.core.model.serials import serial_of
+from controller.core.protection.deletion_blockers import hold_of
+from controller.core.protection.locks import read_only_lock
+from controller.core.rollout import advance, members
+from controller.core.rollout.failures import progress_deadline
+from controller.core.rollout.progress import State
+from controller.core.warm_pool import record
+from controller.spec.values import Action
+from providers.base import ProvisioningState
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+_FAILED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
+_NEXT_START = timedelta(hours=1)
+"""A kept VM whose start has failed is left to a later scale-out."""
+
+
+def wanted(pool: Pool) -> int:
+    """Return how many warm VMs a pool should have. Beyond ``maxReplicas`` none could ever be started."""
+    rules = pool.autoscale
+    return max(0, min(rules.warm_members, rules.max_replicas - pool.replicas)) if rules else 0
+
+
+def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str | None:
+    """Return why a VM cannot take the place of a new one."""
+    if pool is None:
+        return "its pool is no longer in the spec"
+    if record.is_named(context.fleet, member):
+        return "scaleIn.remove names it"
+    kept, failure = is_kept(context, member), member.instance.failure
+    is_retried = kept and failure and failure.at and context.now >= failure.at + _NEXT_START
+    if member.instance.provisioning_state in _FAILED and not is_retried:
+        return (
+            f"its last operation failed: {failure.code}" if failure else "its last operation failed"
+        )
+    if context.topology.domain_of(member) not in context.topology.eligible:
+        return "new VMs are no longer placed where it is"
+    # A kept VM gets a new template as members do: by a rollout, when it runs again.
+    is_usable = kept or _is_current(context, pool, member)
+    return None if is_usable else "its template or size is outdated"
+
+
+def is_kept(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM was deallocated to keep its disks."""
+    entries = context.cached(is_kept, lambda: record.read_entries(context.observed))
+    entry = entries.get(serial_of(member.name) or 0)
+    return entry is not None and entry.is_kept
+
+
+def _is_current(context: PlanningContext, pool: Pool, member: Member) -> bool:
+    """Whether a new VM could get the template of this one: that of the spec, or during a rollout the last proven one."""
+    source, progress = context.sources.get(pool.name), advance.advance(context).get(pool.name)
+    if source is None or source.allowed is None:
+        return not members.is_outdated(pool, member, progress.oldest if progress else 0)
+    if source.earlier is None:
+        # The proven template is unknown, so only the one that has failed is ruled out.
+        is_rollback = progress is not None and progress.state is State.ROLLED_BACK
+        return not (is_rollback and members.is_updated(pool, member))
+    return not members.is_outdated(source.earlier, member)
+
+
+def broken_since(context: PlanningContext, pool: Pool, member: Member) -> datetime | None:
+    """Return since when a new VM should have served and does not. One that waits for an extension has not had its chance."""
+    deadline = max(CREATION_TIMEOUT, progress_deadline(context.fleet))
+    due_at = (member.instance.created_at or context.now) + deadline
+    if context.now <= due_at or member_serves(pool, member, context.now) is Answer.YES:
+        return None
+    return None if extension_progress(pool, member).state is ExtensionState.DUE else due_at
+
+
+def is_rolling(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a rollout or rollback still changes the VMs of a pool, so that a warm VM could soon be outdated."""
+    return not _is_empty(context, pool) and any(
+        one.name == pool.name
+        and (progress.state is State.ROLLING or members.outdated(context, one, progress))
+        for one, progress in advance.running(context)
+    )
+
+
+def _is_empty(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
+    source = context.sources.get(pool.name)
+    if pool.replicas or source is None or source.allowed is not None:
+        return False
+    warm = (one for one in context.observed.warm if (one.pool or "") == pool.name)
+    return not any(is_kept(context, one) for one in warm)
+
+
+def is_locked(context: PlanningContext, member: Member) -> bool:
+    """Whether a ReadOnly lock forbids starting and deallocating a VM."""
+    resource = context.fleet.ref.instance_id(member.name)
+    return read_only_lock(resource, context.observed.locks) is not None
+
+
+def must_keep_running(context: PlanningContext, member: Member) -> bool:
+    """Whether a person has protected a VM, or Azure has refused its deallocation."""
+    failure = failure_of(context.memory, member.name, Action.DEALLOCATE)
+    is_held = hold_of(context.fleet, context.observed, member, context.now) is not None
+    is_refused = failure is not None and failure.is_refusal
+    return is_held or is_refused or member.instance.protected or is_locked(context, member)

@@ -1,0 +1,152 @@
+"""The VMs of the warm pools while one plan is made, and what the scale set records about them afterwards."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale import counts
+from controller.core.disruption import marks
+from controller.core.model import tag_values, tags
+from controller.core.model.reasons import Reason
+from controller.core.model.serials import serial_of
+from controller.core.model.steps import Create, Operate
+from controller.core.warm_pool import record as warm_pool
+from controller.core.warm_pool.record import WarmEntry, WarmStage
+from controller.spec.values import Action
+from providers.base import PowerOperation
+
+if TYPE_CHECKING:
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+
+@dataclass(slots=True)
+class Listing:
+    """The decisions about warm VMs in one plan.
+
+    Attributes:
+        context: Input of the plan.
+        draft: The plan so far.
+        entries: The entries after this plan, by serial number.
+        members: Their VMs, as far as they exist, by serial number.
+        joining: Names of VMs that a scale-out has taken.
+        new_marks: Marks of VMs that become members.
+        broken: Names of new VMs that have not served in time.
+    """
+
+    context: PlanningContext
+    draft: PlanDraft
+    entries: dict[int, WarmEntry]
+    members: dict[int, Member]
+    joining: set[str] = field(default_factory=set)
+    new_marks: list[marks.Mark] = field(default_factory=list)
+    broken: set[str] = field(default_factory=set)
+
+    def entry(self, member: Member) -> WarmEntry:
+        """Return the entry of a listed VM."""
+        return self.entries[number_of(member)]
+
+    def of_pool(self, pool: Pool) -> list[Member]:
+        """Return the listed VMs of a pool that no scale-out has taken, the oldest first."""
+        found = (one for _, one in sorted(self.members.items()) if one.name not in self.joining)
+        return [one for one in found if (one.pool or "") == pool.name]
+
+    def pool_of(self, member: Member) -> Pool | None:
+        """Return the pool of a listed VM; None if the spec no longer has it."""
+        return next(
+            (one for one in self.context.fleet.pools if one.name == (member.pool or "")), None
+        )
+
+    @property
+    def room(self) -> int:
+        """How many more VMs the tag can list."""
+        capacity = warm_pool.capacity(self.context.fleet, self.context.observed)
+        return max(0, capacity - len(self.members))
+
+    def set_stage(self, member: Member, stage: WarmStage) -> None:
+        """Record the stage of a listed VM."""
+        entry = self.entry(member)
+        started_at = (entry.started_at or self.context.now) if stage is WarmStage.STARTING else None
+        self.entries[number_of(member)] = replace(entry, stage=stage, started_at=started_at)
+
+    def start(self, member: Member, why: str) -> None:
+        """Record that a VM is starting, and request it."""
+        self.set_stage(member, WarmStage.STARTING)
+        step = Operate(
+            member.name, Action.START, "start", Reason.WARM_POOL, why, PowerOperation.START
+        )
+        self.draft.steps.append(step)
+
+    def deallocate(
+        self, member: Member, why: str, *, was_drained: bool, is_kept: bool = False
+    ) -> None:
+        """List a VM, and request its deallocation."""
+        self.entries[number_of(member)] = WarmEntry(
+            WarmStage.DEALLOCATING, was_drained, is_kept=is_kept
+        )
+        self.members[number_of(member)] = member
+        request = PowerOperation.DEALLOCATE
+        self.draft.steps.append(
+            Operate(member.name, Action.DEALLOCATE, "deallocate", Reason.WARM_POOL, why, request)
+        )
+
+    def release(self, member: Member) -> None:
+        """Make a VM an ordinary member. If its pool has enough, the next scale-in deletes or deallocates one."""
+        del self.members[number_of(member)]
+        if self.entries.pop(number_of(member)).was_drained:
+            self.new_marks.append(
+                marks.Mark(marks.key_of(member), Reason.DRAIN_ENDED, restoring=True)
+            )
+        self.draft.warming.append(member.name)
+
+    def record(self) -> None:
+        """Add the new values of the tags to the plan."""
+        context, draft = self.context, self.draft
+        for step in draft.steps:
+            # An open number that was meant for a warm VM may have gone to a member.
+            if isinstance(step, Create) and step.reason is not Reason.WARM_POOL:
+                self.entries.pop(serial_of(step.instance) or 0, None)
+        is_wanted = any(map(counts.warm_members, context.fleet.pools))
+        text = warm_pool.format_entries(self.entries) or warm_pool.EMPTY * is_wanted
+        if text != tag_values.read(context.observed, tags.WARM):
+            draft.records[tags.WARM] = text
+        draft.warming += (
+            one.name
+            for serial, one in self.members.items()
+            if self.entries[serial].stage is not WarmStage.WARM and one.name not in self.broken
+        )
+        if self.new_marks:
+            before = (
+                tag_values.read(context.observed, tags.LEAVING)
+                if draft.leaving is None
+                else draft.leaving
+            )
+            found = {one.key: one for one in (*marks.parse_marks(before), *self.new_marks)}
+            draft.leaving = marks.format_marks(found.values())
+
+
+def number_of(member: Member) -> int:
+    """Return the serial number of a VM that Evenkeel has created."""
+    return serial_of(member.name) or 0
+
+
+def open_listing(context: PlanningContext, draft: PlanDraft) -> Listing | None:
+    """Return the listed VMs that exist or may still be created; None if the fleet has and wants no warm pool."""
+    observed = context.observed
+    fleet = context.fleet
+    is_wanted = fleet.scale_in.deallocates or any(map(counts.warm_members, fleet.pools))
+    if not (tag_values.read(observed, tags.WARM) or is_wanted):
+        return None
+    stored, members = (
+        warm_pool.read_entries(observed),
+        {number_of(one): one for one in observed.warm},
+    )
+    recovered = WarmEntry(was_drained=fleet.drain is not None, is_kept=fleet.scale_in.deallocates)
+    entries = {serial: stored.get(serial, recovered) for serial in members}
+    entries |= {
+        serial: stored[serial] for serial in context.open_serials.missing if serial in stored
+    }
+    return Listing(context, draft, entries, members)

@@ -1,0 +1,93 @@
+"""The part of a plan that concerns warm pools, after all decisions about members, and its notes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale import counts
+from controller.core.warm_pool import fitness, refilling, upkeep
+from controller.core.warm_pool.record import WarmStage, is_deallocated, is_named
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Approval
+    from controller.core.warm_pool.listing import Listing
+    from controller.spec.values import Pool
+
+_CHANGING = {WarmStage.NEW: "being installed", WarmStage.DEALLOCATING: "being deallocated"}
+
+
+def finish(listing: Listing, approval: Approval | None) -> None:
+    """Renew and refill the warm pools, and record them. A scale-in that waits for ``approval`` gives them no VM."""
+    deleted = upkeep.keep_up(listing)
+    if approval is None or approval.given or approval.removes_pool:
+        refilling.keep_victims(listing, deleted)
+    elif listing.context.fleet.scale_in.deallocates:
+        words = "after the approval, surplus VMs are deallocated; only those in scaleIn.remove are deleted"
+        listing.draft.notes.append(words)
+    refilling.create_missing(listing)
+    listing.record()
+    listing.draft.notes += _notes(listing)
+
+
+def _notes(listing: Listing) -> Iterator[str]:
+    context = listing.context
+    if recovered := sorted(context.observed.recovered_warm):
+        yield f"the tag of the warm pool was lost; these deallocated VMs now count as warm: {', '.join(recovered)}"
+    yield from _kept(listing)
+    for pool in context.fleet.pools:
+        members = listing.of_pool(pool)
+        if counts.warm_members(pool) or not all(listing.entry(one).is_kept for one in members):
+            yield "; ".join(_describe(listing, pool, members))
+
+
+def _kept(listing: Listing) -> Iterator[str]:
+    """Name the VMs that keep their disks, by what prevents their start."""
+    context = listing.context
+    groups: dict[str | None, list[str]] = {}
+    for serial, one in sorted(listing.members.items()):
+        is_leaving = one.name in listing.joining or is_named(context.fleet, one)
+        if listing.entries[serial].is_kept and not is_leaving:
+            why = (
+                fitness.defect(context, listing.pool_of(one), one) if is_deallocated(one) else None
+            )
+            groups.setdefault(why, []).append(one.name)
+    for why, names in groups.items():
+        if why:
+            yield f"{', '.join(names)}: deallocated, and not started because {why}; scaleIn.remove deletes such a VM"
+        else:
+            subject = f"{len(names)} VMs stay" if len(names) > 1 else f"{names[0]} stays"
+            yield f"{subject} deallocated until a scale-out; disks and public IP addresses are kept and billed"
+
+
+def _describe(listing: Listing, pool: Pool, members: Sequence[Member]) -> Iterator[str]:
+    context, wanted = listing.context, fitness.wanted(pool)
+    stages = [listing.entry(one).stage for one in members if one.name not in listing.broken]
+    subject = f"the warm pool of pool {pool.name}" if pool.name else "the warm pool"
+    yield f"{subject} has {stages.count(WarmStage.WARM)} of {wanted} VMs" + "".join(
+        f", and {stages.count(stage)} {words}"
+        for stage, words in _CHANGING.items()
+        if stage in stages
+    )
+    if broken := [one.name for one in members if one.name in listing.broken]:
+        yield f"new VMs that do not serve are still running: {', '.join(broken)}"
+    if wanted < counts.warm_members(pool):
+        yield "maxReplicas leaves no room for more"
+    elif len(members) < wanted and not listing.room:
+        yield "the tags of the scale set have no room for more"
+    elif len(members) < wanted and fitness.is_rolling(context, pool):
+        yield "it is refilled after the rollout"
+    if wanted or members:
+        yield _cost(context, pool, members, max(wanted, len(members)))
+
+
+def _cost(context: PlanningContext, pool: Pool, members: Sequence[Member], number: int) -> str:
+    """Say what is paid for ``number`` deallocated VMs. Missing ones count with the preferred size."""
+    catalog, preferred = context.observed.catalog, min(pool.sizes, key=lambda one: one.rank).name
+    sizes = [*(one.instance.size for one in members), *[preferred] * (number - len(members))]
+    facts = [catalog.sizes.get(size) if catalog else None for size in sizes]
+    quota = f"{sum(one.vcpus for one in facts if one)} vCPUs of quota" if all(facts) else "quota"
+    return f"deallocated VMs cost no compute, but their disks and public IP addresses are billed, and they use {quota}"

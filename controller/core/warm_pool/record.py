@@ -1,0 +1,173 @@
+"""The tag ``evenkeel-warm``: the VMs of the warm pool, such as ``41 42d 43n 44- 45+hu2x1``, or ``none``.
+
+Each entry is a serial number. ``d``: the VM was drained. ``k``: it keeps its disks, and is deleted only by name.
+``n``: it is new and not installed yet. ``-``: it is to be deallocated.
+``+``: it has been starting since that time, or that of the previous entry. A listed VM is no member of the fleet, whatever its
+power state.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.counts import free_tags
+from controller.core.autoscale.replicas import parse_counts
+from controller.core.disruption import marks
+from controller.core.model import tag_values, tags
+from controller.core.model.serials import member_name, serial_of
+from controller.core.rollout.progress import key_of_pool
+from providers.base import PowerState, ProvisioningState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+    from datetime import datetime
+
+    from controller.core.model.observed import Member, Observed
+    from controller.spec.values import Fleet, Pool
+
+EMPTY = "none"
+"""The value while the spec wants a warm pool that has no VM, so that a lost tag is noticed."""
+_LARGEST_POOL = 100
+_FOR_TIMES = 60
+"""Characters for the times of starts, which have a timeout of ten minutes."""
+
+
+class WarmStage(StrEnum):
+    """How far a VM is on its way into or out of the warm pool."""
+
+    NEW = "n"
+    DEALLOCATING = "-"
+    WARM = ""
+    STARTING = "+"
+
+
+@dataclass(frozen=True, slots=True)
+class WarmEntry:
+    """One VM of the warm pool. ``was_drained``: its drain must be undone when it joins the fleet.
+
+    ``is_kept``: ``scaleIn.how`` has deallocated it. That is recorded, so that an edit of the spec deletes no disks.
+    """
+
+    stage: WarmStage = WarmStage.WARM
+    was_drained: bool = False
+    started_at: datetime | None = None
+    is_kept: bool = False
+
+
+def parse_entries(value: str) -> dict[int, WarmEntry]:
+    """Parse the tag. The keys are serial numbers."""
+    entries: dict[int, WarmEntry] = {}
+    latest = None
+    for one in filter(None, map(tags.WARM_ENTRY.fullmatch, value.split())):
+        stage = WarmStage(one["stage"][:1])
+        latest = tag_values.parse_time(one["stage"][1:]) or latest
+        started_at = latest if stage is WarmStage.STARTING else None
+        entries[int(one["serial"])] = WarmEntry(
+            stage, bool(one["drained"]), started_at, bool(one["kept"])
+        )
+    return entries
+
+
+def format_entries(entries: Mapping[int, WarmEntry]) -> str:
+    """Return the value of the tag; empty without entries. Each time is written once, so that starting all VMs fits."""
+    times = {
+        serial: tag_values.format_time(one.started_at) if one.started_at else ""
+        for serial, one in entries.items()
+    }
+    words, previous = [], ""
+    for serial in sorted(entries, key=lambda serial: (times[serial], serial)):
+        one, time = entries[serial], times[serial]
+        flags = "d" * one.was_drained + "k" * one.is_kept
+        words.append(f"{serial}{flags}{one.stage}{time * (time != previous)}")
+        previous = time
+    return " ".join(words)
+
+
+def capacity(fleet: Fleet, observed: Observed) -> int:
+    """Return how many VMs the tag has room for, whatever their stages."""
+    of_counts = len(tag_values.split(tag_values.read(observed, tags.REPLICAS)))
+    parts = max(1, min(tag_values.MAX_PARTS, free_tags(fleet, observed) - of_counts))
+    highest = (observed.serials.next if observed.serials else 0) + _LARGEST_POOL
+    length = len(f"{highest}d+ ") + fleet.scale_in.deallocates
+    return (parts * (tags.VALUE_LIMIT - length) - _FOR_TIMES) // length
+
+
+def read_entries(observed: Observed) -> dict[int, WarmEntry]:
+    """Return the entries on the scale set."""
+    return parse_entries(tag_values.read(observed, tags.WARM))
+
+
+def names_to_read(fleet: Fleet, observed: Observed) -> Iterator[str]:
+    """Yield the VMs that are changing or missing, which a list may show as they were before."""
+    entries = read_entries(observed)
+    found = {serial_of(one.name): one for one in observed.members} if entries else {}
+    for serial, entry in entries.items():
+        member = found.get(serial)
+        if member is None:
+            yield member_name(fleet.vm_prefix, serial)
+        elif entry.stage is not WarmStage.WARM or not is_deallocated(member):
+            yield member.name
+
+
+def is_named(fleet: Fleet, member: Member) -> bool:
+    """Whether ``scaleIn.remove`` names a VM."""
+    return member.name.lower() in map(str.lower, fleet.scale_in.remove)
+
+
+def is_deallocated(member: Member) -> bool:
+    """Whether a VM has no host, and Azure is not changing that."""
+    found = member.instance
+    return found.power_state is PowerState.DEALLOCATED and not marks.is_busy(found)
+
+
+def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
+    """If the tag is lost, take the newest deallocated VMs as the warm pool, unless a hold or a mark shows a person's intent."""
+    is_lost = (
+        observed.exists and observed.serials is None and not tag_values.read(observed, tags.WARM)
+    )
+    if is_lost and fleet.scale_in.deallocates:
+        return replace(observed, recovered_warm=frozenset(_probably_kept(observed)))
+    pools = [pool for pool in fleet.pools if pool.autoscale and pool.autoscale.warm_members]
+    if not (pools and observed.exists) or tag_values.read(observed, tags.WARM):
+        return observed
+    counts = parse_counts(tag_values.read(observed, tags.REPLICAS))
+    names: list[str] = []
+    for pool in pools:
+        entry = counts.get(key_of_pool(pool.name))
+        if observed.serials is None or (entry and entry.has_warm_pool):
+            names += _probably_warm(pool, observed, entry.count if entry else 0)
+    return replace(observed, recovered_warm=frozenset(names))
+
+
+def _probably_kept(observed: Observed) -> Iterator[str]:
+    """The count may need them all by now. As members, they would never be started, or be deleted as evicted."""
+    marked = marks.marks_by_name(observed)
+    for one in observed.managed:
+        is_off = one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
+        is_deleting = one.instance.provisioning_state is ProvisioningState.DELETING
+        if is_off and not (is_deleting or one.adopted or one.hold or one.name in marked):
+            yield one.name
+
+
+def _probably_warm(pool: Pool, observed: Observed, count: int) -> list[str]:
+    """A VM that a person has deallocated looks the same, so take none that the count needs, or that would be deleted as outdated."""
+    marked, rules = marks.marks_by_name(observed), pool.autoscale
+    own = [
+        one
+        for one in observed.managed
+        if (one.pool or "") == pool.name
+        and one.instance.provisioning_state is not ProvisioningState.DELETING
+    ]
+    room = min(rules.warm_members, len(own) - max(count, rules.min_replicas)) if rules else 0
+    sizes = {one.name.lower() for one in pool.sizes}
+    names = [
+        one.name
+        for one in own
+        if one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
+        and tags.created_from(pool.template, one.fingerprint)
+        and one.instance.size.lower() in sizes
+        and not (one.adopted or one.hold or one.name in marked)
+    ]
+    return sorted(names, reverse=True)[: max(0, room)]

@@ -1,0 +1,237 @@
+"""Refills warm pools: with VMs that a scale-in would delete, and else with new ones."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.lifecycle import naming
+from controller.core.lifecycle.extensions import ExtensionState, extension_progress
+from controller.core.model import tags
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import serial_of
+from controller.core.model.steps import Create, Delete, Operate
+from controller.core.protection import limits
+from controller.core.protection.deletion_blockers import scale_set_hold
+from controller.core.scaling import scaling
+from controller.core.warm_pool import fitness, starting
+from controller.core.warm_pool.record import WarmEntry, WarmStage, is_named
+from controller.spec.values import Action
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Step
+    from controller.core.warm_pool.listing import Listing
+    from controller.spec.values import Pool
+
+_ROUNDING = timedelta(minutes=1)
+"""The start of a drain is rounded up by at most this."""
+
+
+def keep_victims(listing: Listing, deleted: Collection[Member]) -> None:
+    """Deallocate VMs that a scale-in would delete now, as far as their warm pools lack some. ``deleted`` are warm VMs."""
+    context, draft = listing.context, listing.draft
+    steps = (
+        one for one in draft.steps if isinstance(one, Delete) and one.reason is Reason.SCALE_IN
+    )
+    chosen = {victim.instance for step in steps for victim in step.victims}
+    if context.fleet.scale_in.deallocates:
+        _keep_disks(listing, chosen)
+        return
+    kept: set[str] = set()
+    for pool in (
+        one for one in context.fleet.pools if chosen and not fitness.is_rolling(context, one)
+    ):
+        lacking = _lacking(listing, pool, deleted)
+        victims = context.members_of(pool, (one for one in draft.deleted if one.name in chosen))
+        for member in [one for one in victims if _is_reusable(context, pool, one)][:lacking]:
+            why = "it is no longer needed, and the warm pool lacks a VM"
+            listing.deallocate(member, why, was_drained=context.fleet.drain is not None)
+            kept.add(member.name)
+    draft.steps = [step for one in draft.steps if (step := _without(one, kept))]
+    kept |= _expected(listing, deleted, chosen)
+    draft.disruptions = [
+        replace(one, is_kept=True) if one.instance in kept else one for one in draft.disruptions
+    ]
+
+
+def _expected(listing: Listing, deleted: Collection[Member], chosen: Collection[str]) -> set[str]:
+    """Return the VMs of a scale-in that still wait for their drain, and for which a warm pool has room afterwards."""
+    context = listing.context
+    names = [
+        one.instance
+        for one in listing.draft.disruptions
+        if one.reason is Reason.SCALE_IN and one.instance not in chosen
+    ]
+    staying = {one.name: one for one in context.by_phase.staying} if names else {}
+    waiting = [staying[name] for name in names if name in staying]
+    found: set[str] = set()
+    for pool in context.fleet.pools if waiting else ():
+        members = (one for one in waiting if context.pools[one.name].name == pool.name)
+        reusable = [one.name for one in members if _is_reusable(context, pool, one)]
+        if not fitness.is_rolling(context, pool):
+            found.update(
+                reusable[: min(_lacking(listing, pool, deleted), listing.room - len(found))]
+            )
+    return found
+
+
+def _lacking(listing: Listing, pool: Pool, deleted: Collection[Member]) -> int:
+    """Return how many more VMs the warm pool of a pool takes."""
+    present = sum(one not in deleted for one in listing.of_pool(pool))
+    return max(0, min(fitness.wanted(pool) - present, listing.room))
+
+
+def _keep_disks(listing: Listing, chosen: Collection[str]) -> None:
+    """Deallocate all VMs of a scale-in that ``scaleIn.remove`` does not name. It has chosen only those for which that is possible."""
+    fleet, draft = listing.context.fleet, listing.draft
+    kept = {
+        one.name: one for one in draft.deleted if one.name in chosen and not is_named(fleet, one)
+    }
+    for member in kept.values():
+        why = "it is no longer needed, and keeps its disks"
+        listing.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
+    draft.steps = [step for one in draft.steps if (step := _without(one, kept))]
+
+
+def _without(step: Step, names: Collection[str]) -> Step | None:
+    if not isinstance(step, Delete):
+        return step
+    victims = tuple(one for one in step.victims if one.instance not in names)
+    return replace(step, victims=victims) if victims else None
+
+
+def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
+    """Whether a VM is as good as a new one, and no person wants it deleted."""
+    mark = context.marks.get(member.name)
+    if member.adopted or tags.SERIAL not in member.instance.tags:
+        return False
+    if mark is not None and (mark.reason is not Reason.SCALE_IN or mark.stays_drained):
+        return False
+    # A drain hook may have made its probe fail.
+    was_well = (
+        mark is not None
+        and mark.drained_at is not None
+        and context.since(member) >= mark.drained_at - _ROUNDING
+    )
+    return (
+        (context.health[member.name] is Answer.YES or was_well)
+        and member.instance.power_state is PowerState.RUNNING
+        and extension_progress(pool, member).state is ExtensionState.COMPLETE
+        and not (
+            fitness.defect(context, pool, member) or fitness.must_keep_running(context, member)
+        )
+    )
+
+
+def create_missing(listing: Listing) -> None:
+    """Create the VMs that warm pools lack, while nothing else changes: members need the quota first."""
+    context, draft = listing.context, listing.draft
+    lacking: dict[str, int] = {}
+    for pool in context.fleet.pools:
+        missing = fitness.wanted(pool) - len(listing.of_pool(pool))
+        missing = min(missing, listing.room - sum(lacking.values()))
+        if missing > 0 and _is_quiet(listing, pool):
+            lacking[pool.name] = missing
+    if not lacking:
+        return
+    larger, present = _with_warm_members(listing, lacking)
+    changes = [one for one in scaling.scale(larger, present) if one.pool.name in lacking]
+    placed = [(one.pool, one.placed) for one in changes if one.placed]
+    steps: list[Step] = []
+    naming.add_creations(larger, placed, (), steps)
+    for step in steps:
+        if isinstance(step, Create):
+            draft.steps.append(
+                replace(
+                    step,
+                    reason=Reason.WARM_POOL,
+                    why=f"for the warm pool; {step.why}",
+                    replaces=None,
+                )
+            )
+            listing.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
+    draft.blocked += (
+        replace(one, detail=f"for the warm pool: {one.detail}", optional=True)
+        for change in changes
+        for one in change.blocked
+    )
+
+
+def _is_quiet(listing: Listing, pool: Pool) -> bool:
+    context, draft = listing.context, listing.draft
+    by_phase, members = context.by_phase, context.members_of(pool, context.by_phase.staying)
+    is_changing = any(isinstance(step, Create | Delete | Operate) for step in draft.steps)
+    is_busy = (
+        draft.warming
+        or listing.joining
+        or by_phase.creating
+        or by_phase.deleting
+        or context.replacing
+    )
+    if is_changing or is_busy or not context.observed.exists or len(members) != pool.replicas:
+        return False
+    if limits.is_meltdown(context.fleet, by_phase) or fitness.is_rolling(context, pool):
+        return False
+    if obstacle := _obstacle(context, members):
+        draft.blocked.append(
+            replace(
+                obstacle, detail=f"the warm pool is not refilled: {obstacle.detail}", optional=True
+            )
+        )
+    return obstacle is None
+
+
+def _obstacle(context: PlanningContext, members: Collection[Member]) -> Blocked | None:
+    """Return why a new VM could not be deallocated."""
+    hold = scale_set_hold(context.observed)
+    if hold and (hold.until is None or hold.until > context.now):
+        return Blocked(Prevented.HELD, f"the scale set is held by {hold.owner}", until=hold.until)
+    for one in context.memory.failed_requests:
+        if one.action is Action.DEALLOCATE and one.is_refusal:
+            return Blocked(
+                Prevented.REFUSED,
+                f"Azure refused to deallocate {one.subject}: {one.detail}",
+                until=one.until,
+            )
+    if context.fleet.drain is None:
+        return None
+    # A new VM is drained by a scale-in, which must be possible and must not prefer another VM.
+    blockers = [context.blockers.by_name.get(one.name) for one in members]
+    if blockers and all(blockers) and (first := blockers[0]):
+        return Blocked(
+            first.reason, f"no VM can be drained for it: {first.detail}", until=first.until
+        )
+    down = [one.name for one in members if context.serving[one.name] is Answer.NO]
+    return Blocked(Prevented.NOT_SERVING, f"{down[0]} does not serve") if down else None
+
+
+def _with_warm_members(
+    listing: Listing, lacking: Mapping[str, int]
+) -> tuple[PlanningContext, list[Member]]:
+    """Return the fleet as if all warm VMs were started, so that new ones are placed where a scale-out needs them."""
+    context = listing.context
+    present = [*context.by_phase.staying]
+    warm = {
+        one.name: pool
+        for pool in context.fleet.pools
+        if pool.name in lacking
+        for one in listing.of_pool(pool)
+    }
+    present += (one for one in listing.members.values() if one.name in warm)
+    context = starting.with_pools(context, warm)
+    pools = {
+        pool.name: replace(
+            pool, replicas=len(context.members_of(pool, present)) + lacking.get(pool.name, 0)
+        )
+        for pool in context.fleet.pools
+    }
+    fleet = replace(context.fleet, pools=tuple(pools.values()))
+    by_member = {name: pools[pool.name] for name, pool in context.pools.items()}
+    return replace(context, fleet=fleet, pools=by_member), present

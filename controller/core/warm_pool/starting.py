@@ -1,0 +1,236 @@
+"""A scale-out takes VMs from the warm pool before it creates any."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.memory_updates import failure_of
+from controller.core.disruption import marks
+from controller.core.model import unavailable_offerings
+from controller.core.model.availability import LEAVING, Answer, classify
+from controller.core.model.reasons import Prevented
+from controller.core.placement import spot_mix
+from controller.core.protection import suspension
+from controller.core.scaling import scaling
+from controller.core.scaling.new_budget import new_budget
+from controller.core.warm_pool import fitness
+from controller.core.warm_pool.record import WarmStage, is_deallocated
+from controller.spec.values import Action, Process, WhenUnsatisfiable
+from providers.base import PowerState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.warm_pool.listing import Listing
+    from controller.spec.values import Pool
+
+START_TIMEOUT = timedelta(minutes=10)
+"""A VM that does not run after this time is no longer waited for."""
+_AFTER_ERROR = timedelta(minutes=10)
+_GOING_OFF = frozenset({PowerState.DEALLOCATING, PowerState.DEALLOCATED})
+_NO_ROOM = frozenset(
+    {
+        Prevented.QUOTA,
+        Prevented.NO_CAPACITY,
+        Prevented.NOT_OFFERED,
+        Prevented.SUBNET_FULL,
+        Prevented.NO_NAT_PORT,
+        Prevented.SET_LIMIT,
+    }
+)
+"""Reasons against a new VM that do not apply to one that exists."""
+_WHY = "a VM is missing, and this one from the warm pool starts faster than a new one"
+
+
+def take(listing: Listing, staying: Sequence[Member]) -> tuple[PlanningContext, list[Member]]:
+    """Start VMs for the pools that lack some. Return these VMs, and a context in which they count for their pools."""
+    context, taken = listing.context, {}
+    for pool in context.fleet.pools:
+        if context.fleet.is_frozen and not pool.autoscale:
+            continue
+        present = context.members_of(pool, (*staying, *context.unclaimed))
+        available = [one for one in listing.of_pool(pool) if _is_available(listing, pool, one)]
+        for member in _chosen(listing, pool, available, present):
+            if _is_affordable(listing, pool, member, staying):
+                taken[member.name] = (member, pool)
+                _bring_in(listing, member)
+        if available and context.fleet.placement.when_unsatisfiable is WhenUnsatisfiable.RELAX:
+            larger, joining = _with_taken(context, taken)
+            for member in _in_place_of_new(larger, pool, available, [*staying, *joining]):
+                if _is_affordable(listing, pool, member, staying):
+                    taken[member.name] = (member, pool)
+                    _bring_in(listing, member)
+    return _with_taken(context, taken)
+
+
+def _is_affordable(listing: Listing, pool: Pool, member: Member, staying: Sequence[Member]) -> bool:
+    """Whether the cost limits allow the start of a VM. If not, the creation that is tried instead reports them."""
+    context, found = listing.context, member.instance
+    if context.observed.costs is None or _is_on_its_way(listing, member):
+        return True
+    costs = new_budget(context, (*staying, *listing.draft.started)).costs
+    return not (costs and costs.refusal(pool, found.size, found.priority))
+
+
+def _with_taken(
+    context: PlanningContext, taken: Mapping[str, tuple[Member, Pool]]
+) -> tuple[PlanningContext, list[Member]]:
+    pools = {name: pool for name, (_, pool) in taken.items()}
+    return with_pools(context, pools), [member for member, _ in taken.values()]
+
+
+def _in_place_of_new(
+    context: PlanningContext, pool: Pool, available: list[Member], staying: Sequence[Member]
+) -> Iterator[Member]:
+    """Yield VMs that exceed ``maxSkew``, if new ones would be created in their domains as well, or cannot be created."""
+    present = context.members_of(pool, staying)
+    if len(present) >= pool.replicas:
+        return
+    change = next(one for one in scaling.scale(context, staying) if one.pool.name == pool.name)
+    planned = Counter(one.cell.domain for one in (change.placed.choices if change.placed else ()))
+    blocked, domains = sum(one.reason in _NO_ROOM for one in change.blocked), change.after.copy()
+    for member in sorted(available, key=lambda one: domains[context.topology.domain_of(one)]):
+        name = context.topology.domain_of(member)
+        if planned[name]:
+            planned[name] -= 1
+            yield member
+        elif blocked and _is_below_caps(context, domains, member):
+            blocked -= 1
+            domains[name] += 1
+            yield member
+
+
+def with_pools(context: PlanningContext, pools: dict[str, Pool]) -> PlanningContext:
+    """Return the context with the pools of more VMs, which do not serve."""
+    if not pools:
+        return context
+    off = dict.fromkeys(pools, Answer.NO)
+    return replace(
+        context,
+        pools={**context.pools, **pools},
+        serving={**context.serving, **off},
+        health={**context.health, **off},
+    )
+
+
+def is_late(listing: Listing, member: Member) -> bool:
+    """Whether a VM has been starting for too long."""
+    started_at = listing.entry(member).started_at
+    return started_at is not None and abs(listing.context.now - started_at) > START_TIMEOUT
+
+
+def _is_available(listing: Listing, pool: Pool, member: Member) -> bool:
+    context, stage = listing.context, listing.entry(member).stage
+    if fitness.defect(context, pool, member) or is_late(listing, member):
+        return False
+    if is_deallocated(member):
+        return stage is not WarmStage.NEW and _may_start(context, pool, member)
+    if stage is WarmStage.NEW:
+        is_leaving = classify(member.instance, context.now) in LEAVING
+        return not (is_leaving or fitness.broken_since(context, pool, member))
+    is_running = member.instance.power_state is PowerState.RUNNING
+    # A new VM would stay for good beside one that keeps its disks, so the end of its deallocation is awaited.
+    is_awaited = listing.entry(member).is_kept and member.instance.power_state in _GOING_OFF
+    is_free = is_running and not marks.is_busy(member.instance)
+    return stage is WarmStage.STARTING or is_awaited or is_free
+
+
+def _may_start(context: PlanningContext, pool: Pool, member: Member) -> bool:
+    """Whether a start can succeed. If that is doubtful, a new VM is faster, because it may get another size or zone."""
+    found, failure = member.instance, failure_of(context.memory, member.name, Action.START)
+    if failure and failure.detail and context.now < max(failure.until, failure.at + _AFTER_ERROR):
+        return False
+    refused = unavailable_offerings.find_unavailable(
+        context.memory,
+        context.observed.catalog,
+        zone=unavailable_offerings.place_of(found.zone, found.fault_domain),
+        size=found.size,
+        priority=found.priority,
+        template=pool.template.fingerprint,
+        within=unavailable_offerings.within(pool.template.document),
+    )
+    is_suspended = suspension.active(context.fleet, Process.CREATE, context.now)
+    return not (refused or is_suspended or fitness.is_locked(context, member))
+
+
+def _chosen(
+    listing: Listing, pool: Pool, available: list[Member], present: Sequence[Member]
+) -> Iterator[Member]:
+    """Yield the VMs to take: those on their way, and others where the spread allows one. The rest is left to creations."""
+    context = listing.context
+    domains = context.domains(present)
+    priorities = Counter(one.instance.priority for one in present)
+    targets = spot_mix.targets(pool.spot, pool.replicas)
+
+    def rank(one: Member) -> tuple[bool, bool, float, str]:
+        priority, share = (
+            one.instance.priority,
+            _share(context, domains, context.topology.domain_of(one)),
+        )
+        return (
+            not _is_on_its_way(listing, one),
+            priorities[priority] >= targets[priority],
+            share,
+            one.name,
+        )
+
+    for _ in range(pool.replicas - len(present)):
+        if not available:
+            return
+        fitting = (
+            one for one in available if _is_on_its_way(listing, one) or _fits(context, domains, one)
+        )
+        member = min(fitting, key=rank, default=None)
+        if member is None:
+            domains[
+                min(context.topology.eligible, key=lambda name: _share(context, domains, name))
+            ] += 1
+            continue
+        available.remove(member)
+        domains[context.topology.domain_of(member)] += 1
+        priorities[member.instance.priority] += 1
+        yield member
+
+
+def _is_on_its_way(listing: Listing, member: Member) -> bool:
+    return not is_deallocated(member) or listing.entry(member).stage is WarmStage.STARTING
+
+
+def _share(context: PlanningContext, domains: Counter[str], name: str) -> float:
+    return domains[name] / max(1, context.fleet.placement.weights.get(name, 1))
+
+
+def _fits(context: PlanningContext, domains: Counter[str], member: Member) -> bool:
+    """Whether one more VM in the domain of this one keeps to ``maxSkew`` and the caps. ``domains`` counts those of its pool."""
+    where, name = context.fleet.placement, context.topology.domain_of(member)
+    lowest = min(_share(context, domains, one) for one in context.topology.eligible)
+    is_even = _share(context, domains, name) - lowest < where.max_skew
+    return (is_even or fitness.is_kept(context, member)) and _is_below_caps(
+        context, domains, member
+    )
+
+
+def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Member) -> bool:
+    where, name = context.fleet.placement, context.topology.domain_of(member)
+    percent = where.max_percent_per_domain
+    caps = (where.max_per_domain, percent and -(-context.fleet.replicas * percent // 100))
+    other_pools = sum(
+        context.topology.domain_of(one) == name and (one.pool or "") != (member.pool or "")
+        for one in (context.by_phase.staying if any(caps) else ())
+    )
+    return all(domains[name] + other_pools < cap for cap in caps if cap)
+
+
+def _bring_in(listing: Listing, member: Member) -> None:
+    listing.joining.add(member.name)
+    listing.draft.started.append(member)
+    is_new = listing.entry(member).stage is WarmStage.NEW
+    if is_deallocated(member):
+        listing.start(member, _WHY)
+    elif is_new or member.instance.power_state is PowerState.RUNNING:
+        listing.release(member)

@@ -1,0 +1,124 @@
+"""What ``repair.zoneLoss: Grow`` means for a plan: where VMs are created, which are substitutes, and which are kept."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer
+from controller.core.model.phrases import counted, some
+from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
+from controller.core.model.steps import Create
+from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
+from controller.core.rollout import outage
+from controller.core.zone_loss import lost, tagging
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+
+
+def without_suspect_zone(context: PlanningContext) -> PlanningContext:
+    """Return the context for scaling: a suspect zone gets no VM, and loses none unless the spec names it or wants none."""
+    suspect, topology = outage.suspect_domain(context), context.topology
+    if suspect is None:
+        return context
+    blocker = DeletionBlocker(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
+    named = {name.lower() for name in context.fleet.scale_in.remove}
+    kept = {
+        one.name: blocker
+        for one in context.by_phase.staying
+        if one.instance.zone == suspect and context.pools[one.name].replicas
+        if one.name.lower() not in named
+    }
+    eligible = tuple(zone for zone in topology.eligible if zone != suspect)
+    return context.with_decisions(
+        topology=replace(topology, eligible=eligible),
+        blockers=DeletionBlockers({**kept, **context.blockers.by_name}),
+    )
+
+
+def finish(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add what concerns lost VMs to a plan whose pools are scaled."""
+    _name_substitutes(context, draft)
+    tagging.pass_on(context, draft)
+    draft.substituted += tuple(sorted(context.lost - set(draft.substituted)))
+    draft.grace_ends = _times(context)
+    draft.notes += _notes(context)
+
+
+def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
+    """Assign the new VMs of the plan to the lost ones that have no substitute."""
+    covered = lost.substitutes(context)
+    waiting = [
+        one
+        for one in context.by_phase.staying
+        if one.name in context.lost and one.name not in covered
+    ]
+    creates = [(n, one) for n, one in enumerate(draft.steps) if waiting and isinstance(one, Create)]
+    # A VM that replaces a failed one is a substitute only if there is no other.
+    for index, step in sorted(creates, key=lambda one: one[1].replaces is not None):
+        fitting = (
+            one
+            for one in waiting
+            if context.pools[one.name].name == step.pool
+            and (step.reason not in REPLACEMENTS or step.replaces == one.name)
+        )
+        if member := next(fitting, None):
+            waiting.remove(member)
+            why = f"zone {member.instance.zone} has failed; {step.why}"
+            draft.steps[index] = replace(
+                step,
+                reason=Reason.ZONE_LOSS,
+                why=why,
+                replaces=None if step.reason in REPLACEMENTS else step.replaces,
+                is_temporary=False,
+                substitute_for=lost.original_of(context, member),
+            )
+
+
+def _times(context: PlanningContext) -> tuple[datetime, ...]:
+    """Return when substitutes will be created or deleted, if nothing else changes."""
+    begins = (lost.growth_begins(context, down) for down in lost.failed_zones(context).values())
+    ends = (
+        lost.trusted_at(context, one)
+        for one in context.by_phase.staying
+        if one.name in context.lost and context.health[one.name] is Answer.YES
+    )
+    return tuple(sorted({one for one in (*begins, *ends) if one and one > context.now}))
+
+
+def _notes(context: PlanningContext) -> Iterator[str]:
+    """Say when substitutes are created, and when they are deleted."""
+    for zone, down in lost.failed_zones(context).items():
+        begins = lost.growth_begins(context, down)
+        if begins > context.now:
+            yield (
+                f"zone {zone} seems to have failed; unless it recovers, {counted(len(down), 'VM')} "
+                f"will be created in the other zones at {_clock(begins)}"
+            )
+    members = [one for one in context.by_phase.staying if one.name in context.lost]
+    back = [one for one in members if context.health[one.name] is Answer.YES]
+    if names := [one.name for one in members if context.health[one.name] is not Answer.YES]:
+        words = "is kept and does" if len(names) == 1 else "are kept and do"
+        covered = lost.substitutes(context)
+        others = "the other zones get substitutes"
+        if covered.keys() >= set(names):
+            others = f"substituted by {some([covered[name].name for name in names])}"
+        yield f"{some(names)} {words} not count after the failure of a zone; {others}"
+    ends = [end for one in back if (end := lost.trusted_at(context, one)) and end > context.now]
+    if ends:
+        words = (
+            "serves again; its substitute is"
+            if len(back) == 1
+            else "serve again; their substitutes are"
+        )
+        yield f"{some([one.name for one in back])} {words} kept until {_clock(max(ends))}"
+
+
+def _clock(moment: datetime) -> str:
+    return f"{moment.astimezone(UTC):%H:%M} UTC"

@@ -1,1 +1,0 @@
-"""Reads what early warnings need."""

@@ -1,1 +1,0 @@
-"""Reads and changes the services beside a scale set."""

@@ -1,1 +1,0 @@
-"""Checks before each cloud request: lease, Retry-After, slow start, read budget, metrics."""

@@ -1,0 +1,1 @@
+"""Calls the operator's hooks: programs and HTTP endpoints."""

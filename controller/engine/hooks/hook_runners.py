@@ -1,0 +1,114 @@
+"""Hook runners: the one that calls the operator's hooks, and one for simulations."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from controller.core.lifecycle.windows_host_names import windows_computer_name
+from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
+from controller.core.model.serials import serial_of
+from controller.core.stateful.names import Slot
+from controller.engine.hooks.hook_command import run_command
+from controller.engine.hooks.hook_definition import MAX_SECONDS, not_defined
+from controller.engine.hooks.hook_reply import Reply, failure
+from controller.engine.system.programs import KILL_SECONDS
+from controller.formats.text import whole_seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.model.hooks import HookCall
+    from controller.engine.hooks.hook_definition import HookDefinition
+    from controller.engine.system.clock import Clock
+    from controller.spec.values import Fleet
+
+
+@dataclass(frozen=True, slots=True)
+class ConfiguredHooks:
+    """Calls the hooks of the config file. ``simulated`` tells them that the VMs do not exist.
+
+    ``clock`` only dates the answers. Timeouts are real seconds, also if it is that of a simulated region.
+    """
+
+    definitions: Mapping[str, HookDefinition]
+    clock: Clock
+    environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+    simulated: bool = False
+
+    async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
+        """Make all calls in parallel, and return their answers in the same order."""
+        latest = asyncio.get_running_loop().time() + MAX_SECONDS - 2 * KILL_SECONDS
+        # Unlike ``gather``, a group that is cancelled waits until all commands have been killed.
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(self._answer(fleet, one, latest)) for one in calls]
+        return tuple(task.result() for task in tasks)
+
+    async def _answer(self, fleet: Fleet, call: HookCall, latest: float) -> HookAnswer:
+        hook = self.definitions.get(call.hook)
+        if hook is None:
+            return HookAnswer(call, HookResult.UNDEFINED, self.clock.now, not_defined(call.hook))
+        end = min(latest, asyncio.get_running_loop().time() + hook.timeout_seconds)
+        try:
+            async with asyncio.timeout_at(end):
+                reply = await self._reply(hook, self._body(fleet, call))
+        except TimeoutError:
+            reply = failure(f"no answer from {hook.target} within {hook.timeout_seconds:g} s")
+        except Exception as error:  # noqa: BLE001 -- one hook must not end the others; the text may have secrets
+            reply = failure(f"cannot call {hook.target}: {type(error).__name__}")
+        return HookAnswer(call, reply.result, self.clock.now, reply.message, hook.quiet_seconds)
+
+    async def _reply(self, hook: HookDefinition, body: bytes) -> Reply:
+        if hook.command:
+            return await run_command(hook, body, self.environment)
+        # The HTTP library takes long to import.
+        from controller.engine.hooks.hook_request import post
+
+        return await post(hook, body, self.environment)
+
+    def _body(self, fleet: Fleet, call: HookCall) -> bytes:
+        document = {
+            "formatVersion": "1.0",
+            "hook": call.hook,
+            "phase": call.phase.value,
+            "id": call.id,
+            "fleet": fleet.name,
+            "scaleSetId": fleet.ref.id,
+            "member": call.member or None,
+            "memberId": call.member_id
+            or (fleet.ref.instance_id(call.member) if call.member else None),
+            "hostName": _host_name(fleet, call),
+            "pool": call.pool or None,
+            "slot": call.slot or None,
+            "step": call.step or None,
+            "deadline": whole_seconds(call.deadline) if call.deadline else None,
+            "simulated": self.simulated,
+        }
+        return f"{json.dumps(document)}\n".encode()
+
+
+def _host_name(fleet: Fleet, call: HookCall) -> str | None:
+    """A VM that is gone has none: its successor in the slot may have the same."""
+    if not call.member or call.phase is HookPhase.GONE:
+        return None
+    if call.slot and fleet.identity and fleet.identity.keeps_host_name:
+        pool, _, number = call.slot.rpartition("/")
+        return Slot(pool, int(number)).host_name(fleet)
+    if fleet.naming and fleet.naming.host:
+        return fleet.naming.host_name(serial_of(call.member) or 0, call.slot)
+    is_windows = any(one.name == call.pool and one.template.os == "Windows" for one in fleet.pools)
+    return windows_computer_name(call.member) if is_windows else call.member
+
+
+@dataclass(frozen=True, slots=True)
+class DoneHooks:
+    """Answers done to every call, and runs nothing."""
+
+    clock: Clock
+
+    async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
+        """Return an answer for each call."""
+        del fleet
+        return tuple(HookAnswer(one, HookResult.DONE, self.clock.now) for one in calls)

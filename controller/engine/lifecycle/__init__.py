@@ -1,1 +1,0 @@
-"""What a pass reads and stores in addition for rollouts and drains."""

@@ -1,1 +1,0 @@
-"""Reads the metrics that autoscaling uses, from the sources that the operator defines."""

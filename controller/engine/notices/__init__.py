@@ -1,1 +1,0 @@
-"""Takes eviction notices from VMs, after checking the proof of their identity."""

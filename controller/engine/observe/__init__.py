@@ -1,0 +1,1 @@
+"""Every read of a pass. ``fleet`` lists them in order."""

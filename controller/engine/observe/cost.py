@@ -1,0 +1,116 @@
+"""Plans a fleet with what the other fleets of its budgets and paid sizes use, and reserves what it takes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Protocol
+
+from controller.core.cost import usage
+from controller.core.cost.policy import CostPolicy
+from controller.core.plan import plan
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+    from datetime import datetime
+
+    from controller.core.cost.usage import Usage
+    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.prices import Prices
+    from controller.core.model.steps import Plan
+    from controller.engine.observe.waves import Planned
+    from controller.engine.system.clock import Clock
+    from controller.spec.values import Fleet
+
+VALID_FOR = timedelta(minutes=10)
+"""How long the last plan of a fleet says what it uses. After that it is read, because another process may manage it."""
+
+
+class Others(Protocol):
+    """The fleets of this process."""
+
+    @property
+    def clock(self) -> Clock:
+        """The clock of their observations."""
+        ...
+
+    @property
+    def fleets(self) -> Callable[[], Iterable[Planned]]:
+        """Returns their present specs."""
+        ...
+
+    async def observations_of(self, fleets: Sequence[Fleet]) -> list[tuple[Fleet, Observed]]:
+        """Return these fleets with recent observations, without those that cannot be read."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class CostKeeper:
+    """The budgets of one process.
+
+    ``loaded`` returns the specs that a command has read, also those that it does not plan. Without ``reserves``, plans are
+    previews that other fleets do not count. ``invalid`` returns the files of the invalid specs that a command has read.
+    """
+
+    policy: CostPolicy = field(default_factory=CostPolicy)
+    loaded: Callable[[], Iterable[Fleet]] = tuple
+    reserves: bool = True
+    invalid: Callable[[], Iterable[str]] = tuple
+    _planned: dict[str, tuple[datetime, Usage]] = field(default_factory=dict)
+    _read: dict[str, tuple[Observed, Usage]] = field(default_factory=dict)
+
+    def applies_to(self, fleet: Fleet) -> bool:
+        """Whether a fleet has a limit, a budget or a paid size."""
+        is_shared = usage.budgets_of(self.policy, fleet) or usage.paid_for(self.policy, fleet)
+        return bool(is_shared) or fleet.limits.max_hourly_cost is not None
+
+    async def plan(
+        self,
+        fleet: Fleet,
+        observed: Observed,
+        memory: Memory,
+        prices: Prices | None,
+        others: Others,
+    ) -> tuple[Observed, Plan]:
+        """Return the observation with the limits, and its plan. Other fleets are read only if something is to be done."""
+        observed = replace(observed, costs=usage.facts_for(self.policy, prices, fleet, None))
+        planned = plan(fleet, observed, memory, observed.observed_at)
+        if self.policy == CostPolicy():
+            return observed, planned
+        if planned.steps or planned.blocked or planned.disruptions or planned.hook_calls:
+            specs = (*self.loaded(), *(one.fleet for one in others.fleets()))
+            known = {_key(one): one for one in specs}
+            peers = usage.peers_of(self.policy, fleet, known.values())
+            used = await self._used(peers, prices, others)
+            # Nothing is awaited from here on, so two passes cannot take the same rest of a budget.
+            facts = usage.facts_for(
+                self.policy, prices, fleet, used, min(self.invalid(), default="")
+            )
+            observed = replace(observed, costs=facts)
+            planned = plan(fleet, observed, memory, observed.observed_at)
+        if self.reserves:
+            taken = usage.usage_of(prices, fleet, observed, planned)
+            self._planned[_key(fleet)] = others.clock.now, taken
+        return observed, planned
+
+    async def _used(
+        self, peers: Sequence[Fleet], prices: Prices | None, others: Others
+    ) -> list[tuple[Fleet, Usage | None]]:
+        began = others.clock.now
+        unknown = [one for one in peers if self._of_last_plan(one, began) is None]
+        read: dict[str, Usage] = {}
+        for one, observed in await others.observations_of(unknown):
+            known = self._read.get(_key(one))
+            if known is None or known[0] is not observed:
+                known = self._read[_key(one)] = observed, usage.usage_of(prices, one, observed)
+            read[_key(one)] = known[1]
+        # A fleet may have been planned during the reads.
+        return [(one, self._of_last_plan(one, began) or read.get(_key(one))) for one in peers]
+
+    def _of_last_plan(self, fleet: Fleet, now: datetime) -> Usage | None:
+        found = self._planned.get(_key(fleet))
+        return found[1] if found and abs(now - found[0]) <= VALID_FOR else None
+
+
+def _key(fleet: Fleet) -> str:
+    return fleet.ref.id.lower()

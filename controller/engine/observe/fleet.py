@@ -1,0 +1,356 @@
+"""Observes one fleet: lists its VMs and the catalog, then reads VMs by name where the list may be outdated.
+
+Failed reads are retried a few times. After that the error is raised, and the pass ends without
+changes. A list that contradicts itself counts as a failed read.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar, cast
+
+from tenacity import AsyncRetrying, retry_if_exception, stop_after_attempt
+
+from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
+from controller.core.context import failed_deletions, memory_updates, pending_deletions
+from controller.core.disruption import reads
+from controller.core.lifecycle import unlisted
+from controller.core.migration.record import read_record
+from controller.core.migration.state import needs_old_set
+from controller.core.model import tags, unavailable_offerings
+from controller.core.model.existing_set import as_it_exists
+from controller.core.model.observed import Memory
+from controller.core.model.snapshots import read_snapshot, update_members
+from controller.core.placement import network_preflight
+from controller.core.warm_pool import record as warm_pool
+from controller.engine.middleware.deadline import DeadlinePassed
+from providers.base import OrphanQuery
+from providers.errors import CallError, Forbidden, ProviderError, Rejected, Throttled, Transient
+from providers.middleware import reads_parts
+from providers.migration import old_set_control
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from datetime import datetime
+
+    from tenacity import RetryCallState
+
+    from controller.core.cleanup.orphans import OrphanNames
+    from controller.core.model.observed import Observed
+    from controller.engine.system.clock import Clock
+    from controller.spec.values import Fleet
+    from providers.base import Catalog, OrphanedResource, Provider, ScaleSet, ScaleSetSnapshot
+    from providers.observation import PartReader
+
+ATTEMPTS = 4
+"""How often a read is tried in one pass."""
+
+MAX_PAUSE_SECONDS = 60.0
+"""The longest pause before a retry. If ``Retry-After`` is longer, the pass ends."""
+
+MAX_RETRY_SECONDS = 60.0
+"""A read that has failed for this long is not tried again, so that a command reports soon that Azure does not answer."""
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class FleetObservation:
+    """The result of observing a fleet, and the updated memory.
+
+    ``unconfirmed`` is set if VMs may exist that the list does not show, because the search for them failed with this
+    error. No VM may be created or deleted then.
+    """
+
+    observed: Observed
+    memory: Memory
+    unconfirmed: ProviderError | None = None
+
+
+async def observe_fleet(
+    fleet: Fleet, provider: Provider, clock: Clock, *, memory: Memory | None = None
+) -> FleetObservation:
+    """Observe a fleet for a pass. ``memory`` is that of the previous pass of this process.
+
+    Raises the ``ProviderError`` of the first read that failed after all retries.
+    """
+    ref = fleet.ref
+
+    async def read_list() -> ScaleSetSnapshot:
+        return _validated(await provider.observe(ref))
+
+    snapshot = await with_retries(read_list, clock)
+    observed = replace(
+        read_snapshot(ref, snapshot), clock_since=memory.clock_since if memory else None
+    )
+    observed = await with_old_set(fleet, provider, clock, observed)
+    # The network matters only for creations, so it is read only if VMs are missing.
+    network = network_preflight.question(fleet, observed, observed.observed_at)
+
+    location = as_it_exists(fleet, observed.scale_set).ref.location
+
+    async def read_catalog() -> Catalog:
+        return await provider.catalog(ref.subscription, location, network)
+
+    observed = replace(observed, catalog=await with_retries(read_catalog, clock))
+    known = unlisted.forget_if_outdated(fleet, observed, memory or Memory())
+    names = tuple(
+        dict.fromkeys(
+            (
+                *unlisted.names_to_read(fleet, observed, known),
+                *reads.names_to_read(fleet, observed, known),
+            )
+        )
+    )
+    if names:
+        found = await observe_members(fleet, provider, clock, names=names)
+        observed = update_members(ref, observed, found, names)
+    observed = warm_pool.with_recovered(fleet, observed)
+    remembered = update_memory(observed, known, clock.now)
+    observation = await _with_orphans(
+        fleet, provider, clock, FleetObservation(observed, remembered)
+    )
+    return replace(
+        observation, memory=unlisted.remember(fleet, observation.observed, observation.memory)
+    )
+
+
+async def with_old_set(
+    fleet: Fleet, provider: Provider, clock: Clock, observed: Observed
+) -> Observed:
+    """Read the old set of a migration. A lasting refusal stops only the migration; other errors are raised."""
+    migration = fleet.migration
+    if migration is None or not needs_old_set(fleet, observed):
+        return observed
+    # A drain must be undone also if it has been removed from the spec.
+    record = read_record(observed, migration)
+    traffic = fleet.drain is not None or bool(record and record.marks)
+    try:
+        read = partial(
+            old_set_control(provider).old_set, fleet.ref, migration.source, traffic=traffic
+        )
+        return replace(observed, old_set=await with_retries(read, clock), old_set_error="")
+    except (Forbidden, Rejected) as error:
+        return replace(observed, old_set_error=str(error))
+
+
+async def with_network(
+    fleet: Fleet, provider: Provider, clock: Clock, before: Observed, counted: Observed
+) -> Observed:
+    """Read the parts of the network that are needed only because a count has been raised. Raises ``ProviderError``."""
+    if counted is before:
+        return counted
+    network = network_preflight.question(fleet, counted, counted.observed_at)
+    if network in {None, network_preflight.question(fleet, before, before.observed_at)}:
+        return counted
+    ref = as_it_exists(fleet, counted.scale_set).ref
+
+    async def read_catalog() -> Catalog:
+        return await provider.catalog(ref.subscription, ref.location, network)
+
+    return replace(counted, catalog=await with_retries(read_catalog, clock))
+
+
+async def _with_orphans(
+    fleet: Fleet, provider: Provider, clock: Clock, observation: FleetObservation
+) -> FleetObservation:
+    """Search for orphaned resources if that is due. If they cannot be read, none are deleted.
+
+    A new process cannot tell from memory whether a VM list is complete. It searches in every pass
+    until a search has succeeded.
+    """
+    names_to_search = orphans.names_to_search(fleet, observation.observed)
+    now = clock.now
+    is_known = observation.memory.all_known_below is not None
+    if names_to_search is None or (fleet.absent and is_known):
+        return observation
+    searched_now = replace(observation, memory=replace(observation.memory, orphans_searched_at=now))
+    if not orphans.is_search_due(fleet, observation.observed, observation.memory, now):
+        # A complete fleet is searched within an hour, so short commands need not do it. After a lost VM it is due at once.
+        searched_since = observation.memory.orphans_searched_at or now - orphans.SEARCH_INTERVAL
+        return replace(
+            observation, memory=replace(observation.memory, orphans_searched_at=searched_since)
+        )
+    try:
+        updated, listed = await _search(fleet, provider, clock, searched_now, names_to_search)
+    except ProviderError as error:
+        if is_known:
+            return searched_now
+        return replace(observation, unconfirmed=error)
+    if listed is None:
+        return updated
+    return await _with_found_orphans(fleet, provider, clock, updated, listed)
+
+
+async def _search(
+    fleet: Fleet,
+    provider: Provider,
+    clock: Clock,
+    observation: FleetObservation,
+    names_to_search: OrphanNames,
+) -> tuple[FleetObservation, tuple[OrphanedResource, ...] | None]:
+    """List network interfaces, disks and addresses, and read the VMs that they belong to by name.
+
+    A VM list may be incomplete without any sign of it; these lists come from other services.
+    If Azure refuses to list them, all VMs that may exist are read by name once.
+    """
+    listed: tuple[OrphanedResource, ...] | None = None
+    with suppress(Forbidden, Rejected):
+        query = unlisted.search_query(
+            fleet, observation.observed, names_to_search, observation.memory
+        )
+        listed = (await provider.observe(fleet.ref, (), query)).orphans
+    names = unlisted.names_after_search(
+        fleet, observation.observed, observation.memory, names_to_search, listed or ()
+    )
+    updated = replace(
+        observation, memory=replace(observation.memory, all_known_below=names_to_search.floor)
+    )
+    if not names:
+        return updated, listed
+    found = await observe_members(fleet, provider, clock, names=names)
+    return replace(
+        updated, observed=update_members(fleet.ref, updated.observed, found, names)
+    ), listed
+
+
+async def _with_found_orphans(
+    fleet: Fleet,
+    provider: Provider,
+    clock: Clock,
+    observation: FleetObservation,
+    listed: Sequence[OrphanedResource],
+) -> FleetObservation:
+    """Add the orphaned resources from the lists, after reading each that may be deleted. Unchanged after an error."""
+    names_to_search, now = orphans.orphan_names(fleet, observation.observed), clock.now
+    if names_to_search is None or observation.observed.locks is None:
+        return observation
+    found = orphans.find_orphans(fleet, names_to_search, listed, observation.memory)
+    observed = replace(observation.observed, orphans=found)
+    observation = replace(
+        observation,
+        memory=owned_by_deleted.after_search(observation.memory, names_to_search.present, listed),
+    )
+    asked = orphan_deletion.to_confirm(observed, names_to_search, now)
+    if not asked:
+        return replace(observation, observed=observed)
+    try:
+        confirmed = await observe_orphans(fleet, provider, clock, asked)
+    except ProviderError:
+        return observation
+    return replace(observation, observed=orphan_deletion.with_confirmed(observed, confirmed))
+
+
+async def observe_orphans(
+    fleet: Fleet, provider: Provider, clock: Clock, asked: Mapping[str, str]
+) -> ScaleSetSnapshot:
+    """Read orphaned resources one by one, with their present locks. Raises ``ProviderError``."""
+
+    async def read() -> ScaleSetSnapshot:
+        return await provider.observe(fleet.ref, (), OrphanQuery(named=asked))
+
+    return await with_retries(read, clock)
+
+
+async def observe_each_member(
+    fleet: Fleet, provider: Provider, clock: Clock, observed: Observed
+) -> Observed:
+    """Read each managed VM by name, because the VM list may lag behind deletions.
+
+    A scale-in planned with VMs that no longer exist would delete too many others. Raises
+    ``ProviderError``.
+    """
+    names = [member.name for member in observed.owned]
+    found = await observe_members(fleet, provider, clock, names=names)
+    return update_members(fleet.ref, observed, found, names)
+
+
+async def observe_members(
+    fleet: Fleet, provider: Provider, clock: Clock, *, names: Sequence[str]
+) -> ScaleSetSnapshot:
+    """Read VMs one by one: without lag, and with their present locks.
+
+    Without names it reads only the scale set. Raises ``ProviderError``.
+    """
+
+    async def read() -> ScaleSetSnapshot:
+        return await provider.observe(fleet.ref, tuple(names))
+
+    return await with_retries(read, clock)
+
+
+async def observe_scale_set(fleet: Fleet, provider: Provider, clock: Clock) -> ScaleSet | None:
+    """Read the scale set, without its locks if the provider can. Raises ``ProviderError``."""
+    if not reads_parts(provider):
+        return (await observe_members(fleet, provider, clock, names=())).scale_set
+    reader = cast("PartReader", provider)
+    return await with_retries(partial(reader.observe_scale_set, fleet.ref), clock)
+
+
+def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> Memory:
+    """Combine what this process remembers with the tags of the scale set and with failed or deleted VMs."""
+    set_tags = observed.scale_set.tags if observed.scale_set else {}
+    known = unavailable_offerings.decode(set_tags.get(tags.UNAVAILABLE_SIZES), now)
+    remembered = unavailable_offerings.remember(memory or Memory(), known, now)
+    learned = unavailable_offerings.learn_from_failures(remembered, observed, now)
+    pending = pending_deletions.remember(learned, observed, now)
+    pending = memory_updates.after_observation(pending, observed, now)
+    return owned_by_deleted.after_observation(
+        failed_deletions.remember(pending, observed, now), observed
+    )
+
+
+async def with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
+    """Try a read up to ``ATTEMPTS`` times, with pauses of 1, 2 and 4 seconds or as given by ``Retry-After``."""
+    started = clock.now
+    # Nearly all reads succeed at once, and preparing retries for each took a twentieth of a pass.
+    try:
+        return await read()
+    except ProviderError as error:
+        first = [error]
+
+    async def attempt() -> T:
+        if first:
+            raise first.pop()
+        return await read()
+
+    def pause(state: RetryCallState) -> float:
+        error = state.outcome.exception() if state.outcome else None
+        if isinstance(error, Throttled):
+            return _seconds_until(error, clock)
+        return float(2 ** (state.attempt_number - 1))
+
+    def worth_repeating(error: BaseException) -> bool:
+        if isinstance(error, Throttled):
+            return _seconds_until(error, clock) <= MAX_PAUSE_SECONDS
+        if isinstance(error, DeadlinePassed):
+            return False
+        took = (clock.now - started).total_seconds()
+        return isinstance(error, CallError) and took < MAX_RETRY_SECONDS
+
+    retrying = AsyncRetrying(
+        sleep=clock.sleep,
+        stop=stop_after_attempt(ATTEMPTS),
+        wait=pause,
+        retry=retry_if_exception(worth_repeating),
+        reraise=True,
+    )
+    return await retrying(attempt)
+
+
+def _seconds_until(error: Throttled, clock: Clock) -> float:
+    return max(0.0, (error.until - clock.now).total_seconds())
+
+
+def _validated(snapshot: ScaleSetSnapshot) -> ScaleSetSnapshot:
+    """Raise ``Transient`` for a list that cannot be complete, because a missing VM must not count as deleted."""
+    names = [instance.name.lower() for instance in snapshot.instances]
+    if not snapshot.complete:
+        raise Transient("ShortList", "the VM list is incomplete")
+    if len(set(names)) < len(names):
+        raise Transient("TornList", "the VM list contains a name twice")
+    if snapshot.scale_set is None and names:
+        raise Transient("TornList", "VMs are listed, but their scale set is not")
+    return snapshot

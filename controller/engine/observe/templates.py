@@ -1,0 +1,85 @@
+"""Reads and writes the templates that the pools of a fleet had before. A failure stops only what needs them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption import reads
+from controller.core.model.steps import DeleteSet
+from controller.core.rollout import versions
+from providers.errors import LeaseLost, ProviderError
+
+if TYPE_CHECKING:
+    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.steps import Plan
+    from controller.engine.services import TemplateStore
+    from controller.spec.values import Fleet
+
+
+async def load_templates(
+    fleet: Fleet, store: TemplateStore | None, observed: Observed, memory: Memory
+) -> tuple[Observed, Memory]:
+    """Add the templates that this process remembers and that are stored to an observation."""
+    if not fleet.update.rolling:
+        return observed, memory if memory.versions is None else replace(
+            memory, versions=None, stored_versions=frozenset()
+        )
+    known = versions.with_those_of_spec(fleet, memory.versions or ())
+    if store is not None and reads.is_store_due(observed, memory):
+        memory = await _read(fleet, store, observed, replace(memory, versions=known))
+        known = versions.with_those_of_spec(fleet, memory.versions or ())
+    error = (
+        memory.store_error if memory.store_error and versions.lacks_version(observed, known) else ""
+    )
+    observed = replace(versions.with_versions(observed, known), versions_error=error)
+    return observed, replace(memory, versions=versions.still_needed(fleet, observed))
+
+
+async def _read(fleet: Fleet, store: TemplateStore, observed: Observed, memory: Memory) -> Memory:
+    memory = replace(memory, versions_read_at=observed.observed_at)
+    try:
+        stored = await store.read(fleet.ref)
+    except ProviderError as error:
+        return replace(memory, store_error=error.message)
+    digests = frozenset(map(versions.digest_of, stored))
+    return replace(
+        memory,
+        versions=(*stored, *(memory.versions or ())),
+        stored_versions=digests,
+        store_error="",
+    )
+
+
+async def save_templates(
+    fleet: Fleet, store: TemplateStore | None, observed: Observed, plan: Plan, memory: Memory
+) -> Memory:
+    """Store the templates that are still needed, before any VM is created from one. Those of a deleted fleet are deleted."""
+    if store is None or plan.is_managed_elsewhere:
+        return memory
+    if plan.rollout == "" or any(isinstance(step, DeleteSet) for step in plan.steps):
+        with suppress(ProviderError):
+            await store.write(fleet.ref, ())
+        return replace(memory, stored_versions=frozenset())
+    if (
+        fleet.absent
+        or memory.store_error
+        or frozenset(map(versions.digest_of, memory.versions or ())) == memory.stored_versions
+    ):
+        return memory
+    # Another process may have stored a template since this one has read them.
+    memory = await _read(fleet, store, observed, memory)
+    if memory.store_error:
+        return memory
+    every = versions.with_those_of_spec(fleet, memory.versions or ())
+    needed = versions.still_needed(fleet, replace(observed, versions=every))
+    try:
+        await store.write(fleet.ref, needed)
+    except ProviderError as error:
+        return (
+            memory if isinstance(error, LeaseLost) else replace(memory, store_error=error.message)
+        )
+    return replace(
+        memory, versions=needed, stored_versions=frozenset(map(versions.digest_of, needed))
+    )

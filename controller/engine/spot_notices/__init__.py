@@ -1,0 +1,1 @@
+"""Eviction notices of Spot VMs: checks their proof, and keeps them for the next passes."""

@@ -1,1 +1,0 @@
-"""The price file, and costs as text and JSON."""

@@ -1,1 +1,0 @@
-"""What happened to single VMs, in the words and JSON that all outputs share."""

@@ -1,1 +1,0 @@
-"""Converts existing scale sets to specs, and fleets to Terraform's import blocks."""

@@ -1,0 +1,1 @@
+"""Existing scale sets, Terraform state and ARM templates as specs, and fleets as import blocks."""

@@ -1,0 +1,223 @@
+"""Reads all that describes a scale set. If a part is missing, the whole read fails."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+from controller.core.model.availability import LEAVING, Phase, classify, is_being_stopped
+from controller.core.model.phrases import counted, some
+from controller.core.protection.locks import read_only_lock
+from controller.engine.observe.fleet import with_retries
+from controller.importing.fleet_spec import check_suitable
+from controller.importing.inventory import (
+    AUTOSCALE,
+    SETS,
+    CannotImportError,
+    Inventory,
+    at,
+    entries,
+    is_autoscale_of,
+    number,
+    set_ref,
+    text,
+)
+from controller.importing.vm_template import profile_as_vm
+from providers.base import Provider
+from providers.errors import Conflict, Forbidden, Rejected, Transient
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+    from controller.engine.system.clock import Clock
+    from controller.importing.inventory import Resource
+    from providers.base import Document, ScaleSetRef, ScaleSetSnapshot
+
+_WHY_NOT = {
+    Phase.DELETING: "Azure is deleting them",
+    Phase.EVICTED: "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them",
+}
+_NEVER_RAN = "their creation has failed, and Evenkeel would replace them. Repair them and import again, or delete them"
+
+
+@runtime_checkable
+class ResourceReader(Provider, Protocol):
+    """A provider that can read whole ARM documents. The simulated one cannot."""
+
+    async def resources(
+        self, ids: Sequence[str], query: Mapping[str, str]
+    ) -> Sequence[Document | None]:
+        """Read resources by id; None for one that does not exist."""
+        ...
+
+    async def resource_list(self, path: str) -> Sequence[Document]:
+        """Read a whole list."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class Reader:
+    """Reads with retries. Methods raise ``ProviderError`` and ``CannotImportError``."""
+
+    provider: ResourceReader
+    clock: Clock
+
+    async def subscriptions(self) -> list[str]:
+        """Return the ids of the subscriptions that the identity can use."""
+        return [text(one, "subscriptionId") for one in await self._list("/subscriptions")]
+
+    async def scale_sets(self, subscription: str, group: str) -> list[ScaleSetRef]:
+        """Return the scale sets of a resource group, by name."""
+        path = f"/subscriptions/{subscription}/resourceGroups/{group}/providers/{SETS}"
+        names = sorted(text(one, "name") for one in await self._list(path))
+        return [ref for name in names if (ref := set_ref(f"{path}/{name}"))]
+
+    async def inventory(self, wanted: ScaleSetRef, *, check_capacity: bool = True) -> Inventory:
+        """Read a scale set, its VMs and what they use."""
+        [scale_set] = await self._read([wanted.id])
+        ref = set_ref(text(scale_set, "id"), text(scale_set, "location"))
+        if scale_set is None or ref is None:
+            raise CannotImportError(
+                f"the resource group {wanted.resource_group} has no scale set {wanted.name}",
+                f"check both names, and that the subscription is {wanted.subscription}",
+            )
+        check_suitable(scale_set, ref.name)
+        snapshot = await with_retries(lambda: self._members(ref), self.clock)
+        if check_capacity:
+            _check_capacity(scale_set, snapshot)
+        ids = sorted(ref.instance_id(one.name) for one in snapshot.instances)
+        vms = await self._with_extensions(await self._all(ids, {"$expand": "userData"}))
+        related = await self._related([*vms, profile_as_vm(scale_set) or {}])
+        autoscale, warnings = await self._autoscale(ref)
+        warnings += (*_not_running(snapshot), *_read_only(ref, snapshot))
+        not_adopted = dict(_not_adopted(snapshot))
+        return Inventory(ref, scale_set, vms, related, autoscale, "", not_adopted, warnings)
+
+    async def _members(self, ref: ScaleSetRef) -> ScaleSetSnapshot:
+        """List the VMs in two ways, because each list can be outdated."""
+        snapshot = await self.provider.observe(ref)
+        rows = await self.provider.resource_list(f"{ref.id}/virtualMachines")
+        listed = {one.name.lower() for one in snapshot.instances}
+        differing = listed ^ {text(one, "name").lower() for one in rows}
+        if differing or not snapshot.complete:
+            raise Transient("TornList", f"Azure's lists of VMs differ in {some(sorted(differing))}")
+        return snapshot
+
+    async def _with_extensions(self, vms: Mapping[str, Resource]) -> tuple[Resource, ...]:
+        """Read the extensions of which a VM shows only the id."""
+        rows = [one for vm in vms.values() for one in entries(vm, "resources")]
+        read = await self._all(text(one, "id") for one in rows if not at(one, "properties.type"))
+        return tuple(
+            {
+                **vm,
+                "resources": [
+                    read.get(text(one, "id").lower(), one) for one in entries(vm, "resources")
+                ],
+            }
+            for vm in vms.values()
+        )
+
+    async def _related(self, vms: Sequence[Resource]) -> dict[str, Resource]:
+        profiles = [at(vm, "properties.networkProfile") for vm in vms]
+        nics = await self._all(
+            text(nic, "id") for one in profiles for nic in entries(one, "networkInterfaces")
+        )
+        inline = [nic for one in profiles for nic in entries(one, "networkInterfaceConfigurations")]
+        addresses = [
+            at(one, "properties")
+            for nic in (*nics.values(), *inline)
+            for one in entries(nic, "properties.ipConfigurations")
+        ]
+        public = await self._all(text(one, "publicIPAddress.id") for one in addresses)
+        disks = await self._all(one for vm in vms for one in _disks_without_facts(vm))
+        subnets = await self._subnets({text(one, "subnet.id").lower() for one in addresses} - {""})
+        return nics | public | disks | subnets
+
+    async def _subnets(self, ids: set[str]) -> dict[str, Resource]:
+        """Subnets often belong to another team. The spec says if one could not be read."""
+        found: dict[str, Resource] = {}
+        for one in sorted(ids):
+            try:
+                found[one] = (await self._read([one]))[0] or {}
+            except Forbidden:
+                found[one] = {}
+        return found
+
+    async def _autoscale(self, ref: ScaleSetRef) -> tuple[tuple[Resource, ...], tuple[str, ...]]:
+        try:
+            found = await self._list(f"/subscriptions/{ref.subscription}/providers/{AUTOSCALE}")
+        except (Forbidden, Conflict, Rejected) as error:
+            warning = (
+                f"Azure's autoscale settings could not be read ({error.code}). If one changes this scale set, "
+                "turn it off before you apply this spec: `az monitor autoscale list` shows them"
+            )
+            return (), (warning,)
+        return tuple(one for one in found if is_autoscale_of(one, ref)), ()
+
+    async def _all(
+        self, ids: Iterable[str], query: Mapping[str, str] | None = None
+    ) -> dict[str, Resource]:
+        """Read resources that must exist. Return them by their ids in lower case."""
+        wanted = {one.lower(): one for one in ids if one}
+        found = dict(zip(wanted, await self._read(list(wanted.values()), query), strict=True))
+        missing = [wanted[key].rpartition("/")[2] for key, one in found.items() if one is None]
+        if missing:
+            raise Transient(
+                "TornList", f"Azure lists {some(missing)}, but does not find it by name"
+            )
+        return {key: one for key, one in found.items() if one is not None}
+
+    async def _read(
+        self, ids: Sequence[str], query: Mapping[str, str] | None = None
+    ) -> Sequence[Document | None]:
+        return await with_retries(lambda: self.provider.resources(ids, query or {}), self.clock)
+
+    async def _list(self, path: str) -> Sequence[Document]:
+        return await with_retries(lambda: self.provider.resource_list(path), self.clock)
+
+
+def _check_capacity(scale_set: Resource, snapshot: ScaleSetSnapshot) -> None:
+    capacity, listed = number(scale_set, "sku.capacity") or 0, len(snapshot.instances)
+    if capacity > listed:
+        raise CannotImportError(
+            f"the scale set {text(scale_set, 'name')} has a capacity of {capacity}, but Azure lists {counted(listed, 'VM')}",
+            "try again in a few minutes; if the list is right, add --ignore-capacity",
+        )
+
+
+def _not_adopted(snapshot: ScaleSetSnapshot) -> Iterator[tuple[str, str]]:
+    for one in snapshot.instances:
+        phase = Phase.EVICTED if is_being_stopped(one) else classify(one, snapshot.observed_at)
+        if phase in LEAVING:
+            yield one.name, _WHY_NOT.get(phase, _NEVER_RAN)
+
+
+def _not_running(snapshot: ScaleSetSnapshot) -> Iterator[str]:
+    off = {Phase.STOPPED, Phase.FAILED}
+    names = [one.name for one in snapshot.instances if classify(one, snapshot.observed_at) in off]
+    if names:
+        yield (
+            f"Adopted, but not running: {some(sorted(names))}. Evenkeel neither starts nor replaces such VMs, "
+            "and reports that the fleet does not match its spec until they run"
+        )
+
+
+def _read_only(ref: ScaleSetRef, snapshot: ScaleSetSnapshot) -> Iterator[str]:
+    names = [
+        one.name
+        for one in snapshot.instances
+        if read_only_lock(ref.instance_id(one.name), snapshot.locks)
+    ]
+    if names:
+        yield (
+            f"A ReadOnly lock keeps the adoption from changing the tags of {some(sorted(names))}. "
+            "Change it to CanNotDelete, or remove it until the VMs are adopted"
+        )
+
+
+def _disks_without_facts(vm: Resource) -> Iterator[str]:
+    storage = at(vm, "properties.storageProfile")
+    for disk in (at(storage, "osDisk"), *entries(storage, "dataDisks")):
+        is_known = at(disk, "diskSizeGB") and at(disk, "managedDisk.storageAccountType")
+        if not is_known and not at(disk, "diffDiskSettings"):
+            yield text(disk, "managedDisk.id")

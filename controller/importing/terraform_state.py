@@ -1,0 +1,105 @@
+"""Reads the scale sets in a Terraform state, or in the output of ``terraform show -json``."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.model.phrases import some
+from controller.importing.commented_yaml import quoted
+from controller.importing.file_inventory import inventories_in
+from controller.importing.inventory import CannotImportError, at, entries, mapping, text
+from controller.importing.secrets import as_secrets, under_secret_names
+from controller.importing.terraform_resources import arm_resources
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.importing.inventory import Inventory, Resource
+
+_Found = tuple[str, str, "Resource", list[object]]
+"""The address, the type and the attributes of a resource, and those of its values that are marked as sensitive."""
+
+
+def inventories_in_state(state: Resource, file: str) -> list[Inventory]:
+    """Return the scale sets of a state. Raises ``CannotImportError`` if the document is no state."""
+    if at(state, "version") == 4 and isinstance(at(state, "resources"), list):
+        found = list(_in_state(state))
+    elif at(state, "format_version") and at(state, "values"):
+        found = list(_in_module(mapping(state, "values.root_module")))
+    else:
+        raise CannotImportError(
+            f"{file} is not a Terraform state of version 4",
+            "write one with `terraform state pull` or `terraform show -json`",
+        )
+    by_type: defaultdict[str, list[Resource]] = defaultdict(list)
+    for _, kind, attributes, _ in found:
+        by_type[kind].append(attributes)
+    addresses = {text(attributes, "id").lower(): address for address, _, attributes, _ in found}
+    # Older states do not mark what the provider declares as sensitive.
+    secrets = as_secrets(
+        one
+        for _, _, attributes, marked in found
+        for one in (*marked, *under_secret_names(attributes))
+    ) | as_secrets(at(one, "result") for one in by_type["random_password"])
+    inventories = inventories_in(arm_resources(by_type), file)
+    return [replace(_with_advice(one, addresses), secrets=secrets) for one in inventories]
+
+
+def _in_state(state: Resource) -> Iterator[_Found]:
+    for resource in entries(state, "resources"):
+        if text(resource, "mode") != "managed":
+            continue
+        address = ".".join(
+            filter(None, (text(resource, one) for one in ("module", "type", "name")))
+        )
+        for instance in entries(resource, "instances"):
+            key = at(instance, "index_key")
+            index = "" if key is None else f"[{json.dumps(key)}]"
+            attributes = mapping(instance, "attributes")
+            marked = [
+                at(attributes, _dotted(one)) for one in entries(instance, "sensitive_attributes")
+            ]
+            if not at(instance, "deposed"):
+                yield address + index, text(resource, "type"), attributes, marked
+
+
+def _dotted(steps: object) -> str:
+    """Each step has the name of an attribute, or an index with its type."""
+    values = (at(one, "value") for one in (steps if isinstance(steps, list) else ()))
+    return ".".join(str(at(one, "value") if isinstance(one, dict) else one) for one in values)
+
+
+def _marked(values: object, marks: object) -> Iterator[object]:
+    """``marks`` has the form of the values, with true for a sensitive one."""
+    if marks is True:
+        yield values
+    elif isinstance(marks, dict) and isinstance(values, dict):
+        for name, mark in marks.items():
+            yield from _marked(values.get(name), mark)
+    elif isinstance(marks, list) and isinstance(values, list):
+        for value, mark in zip(values, marks, strict=False):
+            yield from _marked(value, mark)
+
+
+def _in_module(module: Resource) -> Iterator[_Found]:
+    for resource in entries(module, "resources"):
+        if text(resource, "mode") == "managed" and not at(resource, "deposed_key"):
+            values = mapping(resource, "values")
+            marked = list(_marked(values, at(resource, "sensitive_values")))
+            yield text(resource, "address"), text(resource, "type"), values, marked
+    for child in entries(module, "child_modules"):
+        yield from _in_module(child)
+
+
+def _with_advice(inventory: Inventory, addresses: dict[str, str]) -> Inventory:
+    ids = (inventory.ref.id, *(text(one, "id") for one in inventory.vms))
+    names = [quoted(addresses[one.lower()]) for one in ids if one.lower() in addresses]
+    advice = (
+        f"Terraform manages {some(names)}, and would undo the adoption. Remove the scale set and its VMs, with their "
+        "interfaces, disks and extensions, from the state and from the configuration: use `terraform state rm`, or "
+        "`removed` blocks with `destroy = false`"
+    )
+    return replace(inventory, warnings=(advice, *inventory.warnings))

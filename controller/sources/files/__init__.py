@@ -1,1 +1,0 @@
-"""Specs from directories, files and symbolic links."""

@@ -1,1 +1,0 @@
-"""The rules of the fields for services beside a scale set."""

@@ -1,1 +1,0 @@
-"""What the JSON Schema needs beyond the models."""

@@ -1,1 +1,0 @@
-"""The block ``identity``: its values and its rules."""

@@ -1,1 +1,0 @@
-"""Values of the blocks about running VMs."""

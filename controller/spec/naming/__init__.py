@@ -1,1 +1,0 @@
-"""`template.naming`: the names of VMs and their host names."""

@@ -1,1 +1,0 @@
-"""`sizes` as requirements in place of a list of names."""

@@ -1,1 +1,0 @@
-"""Rules for fleets of workers: idle VMs, kept disks and off hours."""

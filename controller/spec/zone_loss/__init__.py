@@ -1,1 +1,0 @@
-"""The fields ``spare`` and ``repair.zoneLoss``."""

@@ -1,0 +1,176 @@
+"""What the status page offers for a fleet or a VM: links to actions if they are on, and commands to copy."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.disruption.marks import key_of, read_marks
+from controller.core.model.reasons import Prevented
+from controller.core.status.spec_match import DRAINED, ROLLED_BACK
+from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
+from controller.engine.actions.daemon_actions import waiting_token
+from controller.engine.actions.proposals import ActionName
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.model.observed import Member
+    from controller.engine.actions.proposals import ActionRequest
+    from controller.engine.daemon.state_store import FleetState
+
+_FOR_VM: dict[str, tuple[str, ...]] = {
+    Prevented.SWITCHED_OFF: ("start",),
+    Prevented.NOT_SERVING: ("replace",),
+    Prevented.GRACE_PERIOD: ("replace",),
+    Prevented.REPAIR_FAILED: ("replace",),
+}
+_FOR_ROLLOUT: dict[str, str] = {
+    Prevented.PAUSED: "resume",
+    ROLLOUT_STUCK: "status",
+    ROLLED_BACK: "restart",
+}
+_WITHOUT_TRAIL = frozenset({"explain", "validate"})
+"""Commands that do not take the options of the daemon's trail."""
+
+
+@dataclass(frozen=True, slots=True)
+class Offer:
+    """An action: its ``label``, the ``link`` to its form from the start page, and the command that does the same."""
+
+    label: str
+    link: str
+    command: str
+
+
+@dataclass(frozen=True, slots=True)
+class Offers:
+    """``enabled``: the page has actions. The options lead a command to the daemon's provider and to its audit trail.
+
+    ``server`` is the daemon's address if commands that only read must use it.
+    """
+
+    enabled: bool = False
+    provider_options: tuple[str, ...] = ()
+    trail_options: tuple[str, ...] = ()
+    server: str = ""
+
+    def for_fleet(self, state: FleetState) -> Iterator[Offer]:
+        """Yield the actions that are possible for a fleet now."""
+        fleet = state.accepted_spec.fleet
+        if approval := self.approval(state):
+            yield approval
+        if fleet is None or fleet.absent or state.accepted_spec.freeze is not None:
+            return
+        pool = fleet.pools[0]
+        named = ("--pool", pool.name) if len(fleet.pools) > 1 else ()
+        count = (
+            "--replicas",
+            str(pool.replicas - pool.spare_in_force),
+            *(("--for", "2h") if pool.autoscale else ()),
+        )
+        yield self._offer(state, "scale", state.label, *named, *count)
+        if not fleet.suspensions:
+            yield self._offer(state, "resume" if fleet.suspended else "pause", state.label)
+
+    def for_instance(self, state: FleetState, name: str) -> Iterator[Offer]:
+        """Yield the action for a VM that the fleet manages."""
+        for member in _members(state):
+            if member.name == name:
+                yield self._for_member(state, member)
+
+    def approval(self, state: FleetState) -> Offer | None:
+        """Return the approval for which a fleet waits; None if there is none."""
+        token = waiting_token(state)
+        return self._offer(state, "approve", state.label, token) if token else None
+
+    def to_do(self, state: FleetState) -> Offer:
+        """Return the next step for a fleet that has a problem. It has no link unless it is an action of the page."""
+        reason, instance = _cause(state)
+        held = [one for one in _members(state) if one.hold and instance in {None, one.name}]
+        if approval := self.approval(state):
+            return approval
+        if reason == Prevented.HELD and held:
+            return self._for_member(state, held[0])
+        return Offer("", "", self._command(state, *_words(state, reason, instance)))
+
+    def command_for(self, state: FleetState, request: ActionRequest) -> str:
+        """Return the command that makes the same edit as a request."""
+        words = [state.label]
+        if request.action is ActionName.SCALE:
+            words += ["--pool", request.pool] * bool(request.pool)
+            words += ["--replicas", str(request.replicas)]
+        elif request.action is ActionName.APPROVE:
+            words += filter(None, [waiting_token(state)])
+        words += [f"--reason={request.reason}"] * bool(request.reason)
+        return self._command(state, request.action, *words)
+
+    @staticmethod
+    def has_command(remedy: str, label: str) -> bool:
+        """Whether a remedy has a whole command for the fleet with this label."""
+        commands = (one.split() for one in remedy.split("`")[1::2] if one.startswith("evenkeel "))
+        return any(
+            word == label or word.startswith(f"{label}/") for one in commands for word in one
+        )
+
+    def _for_member(self, state: FleetState, member: Member) -> Offer:
+        action = "release" if member.hold else "hold"
+        offer = self._offer(state, action, f"{state.label}/{member.name}")
+        link = f"{offer.link}?instance={quote(member.name, safe='')}"
+        return Offer(f"{offer.label} {member.name}", link, offer.command)
+
+    def _offer(self, state: FleetState, action: str, *words: str) -> Offer:
+        link = f"actions/{quote(state.label, safe='')}/{action}"
+        return Offer(action.capitalize(), link, self._command(state, action, *words))
+
+    def _command(self, state: FleetState, name: str, *words: str) -> str:
+        """Paths are those of the daemon's host. Specs from git or a ConfigMap are edited in a checkout somewhere else."""
+        if self.server and (name == "explain" or (name, words[0]) == ("rollout", "status")):
+            return shlex.join(("evenkeel", name, *words, "--server", self.server))
+        spec = state.accepted_spec
+        is_local = spec.revision.startswith("content:")
+        specs = ("--specs", spec.root) if is_local and spec.root.rstrip("/") != "specs" else ()
+        trail = self.trail_options if is_local and name not in _WITHOUT_TRAIL else ()
+        options = () if name == "validate" else (*specs, *self.provider_options, *trail)
+        return shlex.join(("evenkeel", name, *words, *options))
+
+
+def _members(state: FleetState) -> tuple[Member, ...]:
+    report = state.last_plan_report
+    return tuple(report.observed.owned) if report and report.observed else ()
+
+
+def _cause(state: FleetState) -> tuple[str, str | None]:
+    """Return the reason for which a fleet has a problem, and the VM that it is about."""
+    if state.accepted_spec.freeze is not None:
+        return state.accepted_spec.freeze.reason, None
+    plan = state.last_plan_report.plan if state.last_plan_report else None
+    obstacles = [(str(one.reason), one.instance) for one in plan.obstacles] if plan else []
+    for one in state.conditions:
+        if one.type == "Stalled" and one.status is ConditionStatus.TRUE:
+            return next((each for each in obstacles if each[0] == one.reason), (one.reason, None))
+    return obstacles[0] if obstacles else ("", None)
+
+
+def _words(state: FleetState, reason: str, instance: str | None) -> tuple[str, ...]:
+    if reason == FreezeReason.SPEC_BROKEN:
+        return "validate", state.accepted_spec.root
+    if reason in _FOR_ROLLOUT:
+        return "rollout", _FOR_ROLLOUT[reason], state.label
+    if instance and reason in _FOR_VM:
+        return (*_FOR_VM[reason], f"{state.label}/{instance}")
+    if reason in {DRAINED, REPLACEMENT_STUCK} and (name := _requested(state, reason)):
+        return "drain" if reason == DRAINED else "replace", f"{state.label}/{name}", "--cancel"
+    return "explain", state.label
+
+
+def _requested(state: FleetState, reason: str) -> str | None:
+    """Return a VM that a person has drained, or else whose replacement a person has asked for."""
+    observed = state.last_plan_report.observed if state.last_plan_report else None
+    action = "Drain" if reason == DRAINED else "Replace"
+    marks = read_marks(observed) if observed else ()
+    keys = {one.key for one in marks if one.is_by_person and one.action == action}
+    return next((one.name for one in _members(state) if key_of(one) in keys), None)

@@ -1,1 +1,0 @@
-"""The lists of the JSON API: filters and pages."""

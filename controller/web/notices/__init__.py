@@ -1,1 +1,0 @@
-"""The routes to which VMs post eviction notices."""

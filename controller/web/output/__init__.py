@@ -1,1 +1,0 @@
-"""How large answers are produced without delaying the daemon: in slices, compressed, from cached parts."""

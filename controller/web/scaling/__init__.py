@@ -1,1 +1,0 @@
-"""Autoscaling on the status page and in the metrics."""

@@ -1,1 +1,0 @@
-"""The page that shows each change on its way through all fleets."""

@@ -1,1 +1,0 @@
-"""Azure Monitor, Azure Backup and the load balancers beside a scale set."""

@@ -1,1 +1,0 @@
-"""Azure's JSON documents: request bodies and the fields read from responses."""

@@ -1,1 +1,0 @@
-"""Questions about many scale sets at once."""

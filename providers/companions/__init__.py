@@ -1,1 +1,0 @@
-"""The interface for services beside a scale set: monitoring, backup and load balancers."""

@@ -1,1 +1,0 @@
-"""Data collection rules, backup vaults, backend health and NAT ports."""

@@ -1,1 +1,0 @@
-"""The functions of ARM templates. Source: Microsoft's reference, "ARM template functions"."""

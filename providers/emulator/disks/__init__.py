@@ -1,1 +1,0 @@
-"""Managed disks: their documents, their changes, and how VMs attach them. The routes are in ``compute.disks``."""

@@ -1,1 +1,0 @@
-"""What concerns the inside of a VM: run commands, the boot log, patch assessment and generalization."""

@@ -1,1 +1,0 @@
-"""Managed identities, roles and SSH keys."""

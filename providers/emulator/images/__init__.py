@@ -1,1 +1,0 @@
-"""Images: managed images, galleries, and the marketplace's lists of images and extensions."""

@@ -1,1 +1,0 @@
-"""Questions to Microsoft.Network that change nothing: free addresses, effective rules and routes, limits."""

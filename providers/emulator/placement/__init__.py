@@ -1,1 +1,0 @@
-"""Where VMs are placed: proximity placement groups, and the sizes that a VM or an availability set can have."""

@@ -1,1 +1,0 @@
-"""The query language of Resource Graph, a subset of KQL. Source: Microsoft's "Understanding the query language"."""

@@ -1,1 +1,0 @@
-"""Handlers for all resource types that are only documents, such as SSH keys and galleries."""

@@ -1,1 +1,0 @@
-"""Uniform scale sets and availability sets from which a fleet migrates."""

@@ -1,1 +1,0 @@
-"""The interface between the controller and a cloud's own metrics."""

@@ -1,1 +1,0 @@
-"""Requests of callers to the region: create, operate, delete, clean up."""

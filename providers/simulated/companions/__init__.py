@@ -1,1 +1,0 @@
-"""Data collection rules, backup vaults, health probes and NAT rules of the simulated region."""

@@ -1,1 +1,0 @@
-"""Data and rules of the region: records, scenario, quota, locks, errors."""

@@ -1,1 +1,0 @@
-"""The interface for one cheap question about the VMs of many scale sets."""
