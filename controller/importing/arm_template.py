@@ -1,6 +1,6 @@
 """Evaluates the resources of an ARM template, such as the JSON that Bicep compiles.
 
-The functions are those of the emulator. A value that only Azure can compute is left out and reported, not guessed.
+A value that only Azure can compute is left out and reported, not guessed.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import SETS, CannotImportError, at, entries, mapping, text
+from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.evaluation import UNKNOWN, Scope, evaluate, resource_id
-from providers.emulator.http.errors import ArmError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from controller.importing.inventory import Resource
 
 _ONLY_IN_AZURE = re.compile(r"\b(?:uniqueString|guid)\s*\(", re.IGNORECASE)
-"""The emulator has these functions, but a name must not depend on whether it computes exactly as Azure does."""
+"""The evaluator has these functions, but a name must not depend on whether it computes exactly as Azure does."""
 _LOCATION = re.compile(r"resourceGroup\(\)\s*\.\s*location", re.IGNORECASE)
 _BODY = ("location", "tags", "sku", "zones", "identity", "plan", "properties")
 _NEEDED = ("microsoft.compute/", "microsoft.network/", "microsoft.insights/autoscalesettings")
@@ -140,7 +140,7 @@ def _expression(expression: str, scope: Scope) -> object:
         return UNKNOWN
     try:
         return evaluate(expression, scope)
-    except (ArmError, StopIteration):
+    except (TemplateError, StopIteration):
         return UNKNOWN
 
 

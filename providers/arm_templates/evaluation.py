@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from providers.arm_templates import arithmetic, cidr, containers, dates, hashes, lambdas, strings
+from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.scope import FUNCTIONS, Scope, id_below
 from providers.arm_templates.syntax import (
     Call,
@@ -25,7 +26,6 @@ from providers.arm_templates.values import (
     lowered,
     text,
 )
-from providers.emulator.http.errors import ArmError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -59,11 +59,9 @@ class _UnknownResultError(Exception):
     """A lambda returned an unknown value, so the function that called it cannot continue."""
 
 
-def invalid_template(why: str) -> ArmError:
+def invalid_template(why: str) -> TemplateError:
     """The template is invalid."""
-    return ArmError(
-        400, "InvalidTemplate", f"Deployment template validation failed: '{why}'.", gateway=True
-    )
+    return TemplateError(f"Deployment template validation failed: '{why}'.")
 
 
 def resource_id(group_scope: str, kind: str, name: str) -> str:
@@ -75,7 +73,7 @@ def resource_id(group_scope: str, kind: str, name: str) -> str:
 
 
 def evaluate(value: object, scope: Scope) -> object:
-    """Evaluate all expressions in a JSON value. Raises ``ArmError`` (400) for invalid or unsupported ones."""
+    """Evaluate all expressions in a JSON value. Raises ``TemplateError`` for invalid or unsupported ones."""
     try:
         return bounded(_value(value, scope))
     except ValueError as error:

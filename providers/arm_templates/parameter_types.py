@@ -36,7 +36,7 @@ _MAX_REFERENCES = 50
 
 
 class Types:
-    """The types of one template. Its methods raise ``ArmError`` (400) for an invalid declaration."""
+    """The types of one template. Its methods raise ``TemplateError`` for an invalid declaration."""
 
     def __init__(self, template: Mapping[str, object]) -> None:
         self._template = template
@@ -83,7 +83,7 @@ class Types:
         return is_secret or any(self._has_secret(one, seen) for one in inner)
 
     def check(self, declaration: object, value: object, what: str) -> None:
-        """Raise ``ArmError`` (400) if a value does not fit. ``what`` is, for example, ``parameter 'size'``."""
+        """Raise ``TemplateError`` if a value does not fit. ``what`` is, for example, ``parameter 'size'``."""
         why = next(self._objections(declaration, value), None)
         if why is not None:
             raise invalid_template(

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import TypeAlias
 
-from providers.emulator.http.errors import ArmError
+from providers.arm_templates.errors import TemplateError
 
 _TOKEN = re.compile(
     r"\s*(?:(?P<text>'(?:[^']|'')*')|(?P<number>-?[0-9]{1,19})|(?P<name>[A-Za-z_$][\w$]*)|(?P<mark>[()\[\],.]))"
@@ -50,7 +50,7 @@ Node: TypeAlias = Literal | Call | Member
 
 
 def parse_expression(text: object) -> Node | None:
-    """Parse an expression; None if the text is not an expression. Raises ``ArmError`` (400) if it is invalid."""
+    """Parse an expression; None if the text is not an expression. Raises ``TemplateError`` if it is invalid."""
     if not isinstance(text, str) or not text.startswith("[") or not text.endswith("]"):
         return None
     if text.startswith("[["):
@@ -69,14 +69,11 @@ def _parsed(text: str) -> Node:
     return node
 
 
-def invalid_expression(text: str, why: str) -> ArmError:
+def invalid_expression(text: str, why: str) -> TemplateError:
     """The expression or template is invalid."""
-    return ArmError(
-        400,
-        "InvalidTemplate",
+    return TemplateError(
         f"Unable to process template language expressions in '{text}': '{why}.'. Please see "
-        "https://aka.ms/arm-functions for usage details.",
-        gateway=True,
+        "https://aka.ms/arm-functions for usage details."
     )
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, cast
 
+from providers.arm_templates.errors import TemplateError
 from providers.documents import mapping_in
 from providers.emulator.deployments import views
 from providers.emulator.deployments.complete_mode import Removal, unlisted
@@ -17,7 +18,7 @@ from providers.emulator.deployments.preparation import COMPLETE, Preparation
 from providers.emulator.deployments.references import Sender, body_of
 from providers.emulator.deployments.template_declarations import output_values
 from providers.emulator.deployments.views import ACCEPTED, ENDED, IN_PROGRESS
-from providers.emulator.http.errors import ArmError
+from providers.emulator.http.errors import ArmError, arm_error_of
 from providers.emulator.http.operations import CANCELED, FAILED, RUNNING, SUCCEEDED
 
 if TYPE_CHECKING:
@@ -177,7 +178,8 @@ class RunningDeployments:
             method, body = ("GET", None) if wanted.is_existing else ("PUT", wanted.document)
             reply = run.sender.send(method, wanted.id, wanted.api_version, body)
             part.status, found, headers = reply.status, body_of(reply), reply.headers
-        except ArmError as refusal:
+        except (ArmError, TemplateError) as error:
+            refusal = arm_error_of(error, self._emulator.region.clock.now)
             part.status, found, headers = refusal.status, refusal.body(), {}
         if part.status in _RETRIED and now - part.started < _LONGEST_SECONDS:
             part.not_before = now + _RETRY_SECONDS
@@ -234,7 +236,8 @@ class RunningDeployments:
             if run.prepared.mode != COMPLETE or self._has_removed(run):
                 left = list(run.removal.errors.values()) if run.removal else []
                 self._end(run, FAILED if left else SUCCEEDED, _failure(run, left) if left else None)
-        except ArmError as refusal:
+        except (ArmError, TemplateError) as error:
+            refusal = arm_error_of(error, self._emulator.region.clock.now)
             if refusal.status not in _RETRIED:
                 self._end(run, FAILED, _output_failure(refusal))
 

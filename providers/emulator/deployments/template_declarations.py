@@ -52,7 +52,7 @@ class _OnDemand(Mapping[str, object]):
 
 
 def section(template: Mapping[str, object], name: str) -> Mapping[str, Any]:
-    """The parameters, variables or outputs of a template. Raises ``ArmError`` (400) if they are no object."""
+    """The parameters, variables or outputs of a template. Raises ``TemplateError`` if they are no object."""
     found = lowered(template).get(name) or {}
     if not isinstance(found, Mapping):
         raise invalid_template(f"The template's '{name}' must be an object")
@@ -64,7 +64,7 @@ def section(template: Mapping[str, object], name: str) -> Mapping[str, Any]:
 def declared_scope(
     template: Mapping[str, object], given: Mapping[str, object], outer: Scope
 ) -> Scope:
-    """The scope with a template's parameters, variables and functions. Raises ``ArmError`` (400).
+    """The scope with a template's parameters, variables and functions. Raises ``TemplateError``.
 
     ``reference`` and the ``list`` functions are refused in it: their values are not known before the deployment.
     """
@@ -171,7 +171,7 @@ def _call(
 
 
 def output_values(template: Mapping[str, object], scope: Scope) -> dict[str, object]:
-    """The outputs whose condition is not false. Raises ``ArmError`` if one cannot be evaluated."""
+    """The outputs whose condition is not false. Raises ``TemplateError`` if one cannot be evaluated."""
     found: dict[str, object] = {}
     types = Types(template)
     for name, declaration in section(template, "outputs").items():

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
+from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.evaluation import (
     MAX_COPIES,
     Scope,
@@ -118,7 +119,7 @@ class TemplateResource:
 
     @property
     def document(self) -> dict[str, Any]:
-        """The request body. Raises ``ArmError`` (400) if an expression cannot be evaluated."""
+        """The request body. Raises ``TemplateError`` if an expression cannot be evaluated."""
         body = {name: self.body[name.lower()] for name in _BODY if name.lower() in self.body}
         properties = lowered(body.get("properties")) if self.is_deployment else {}
         options = lowered(properties.get("expressionevaluationoptions"))
@@ -156,7 +157,7 @@ def parse_template(
 ) -> Template:
     """Expand a template and check that the expressions of its resources can be evaluated.
 
-    Raises ``ArmError`` (400, ``InvalidTemplate``).
+    Raises ``TemplateError``.
     """
     _check_sections(template)
     early = declared_scope(template, parameters, scope)
@@ -277,7 +278,7 @@ def _resource(
         raise NotYetKnownError
     try:
         wanted = _identified(entry, scope, parent, symbol)
-    except ArmError:
+    except (ArmError, TemplateError):
         if condition:
             raise
         # The name of a resource that is not deployed often comes from an empty parameter.

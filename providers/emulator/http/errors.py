@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from math import ceil
 from typing import TYPE_CHECKING
 
+from providers.arm_templates.errors import TemplateError
 from providers.errors import (
     Conflict,
     Forbidden,
@@ -109,6 +110,8 @@ def arm_error_of(error: ProviderError, now: datetime) -> ArmError:
     """Convert an error of the region to an error answer."""
     if isinstance(error, ArmError):
         return error
+    if isinstance(error, TemplateError):
+        return ArmError(400, error.code, error.message, gateway=True)
     if isinstance(error, Throttled):
         return ArmError(
             429,

@@ -8,9 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.evaluation import UNKNOWN, Scope, evaluate
 from providers.arm_templates.syntax import parse_expression
-from providers.emulator.http.errors import ArmError
+from providers.emulator.http.errors import arm_error_of
+from tests.harness.builders import NOW
 
 NET = "/subscriptions/sub/resourceGroups/rg/providers/Microsoft.Network"
 SCOPE = Scope(
@@ -115,16 +117,17 @@ def test_invalid_expressions(text: str) -> None:
     if text == "[":
         assert evaluate(text, SCOPE) == "["
         return
-    with pytest.raises(ArmError) as error:
+    with pytest.raises(TemplateError) as error:
         evaluate(text, SCOPE)
-    assert (error.value.status, error.value.code) == (400, "InvalidTemplate")
+    answer = arm_error_of(error.value, NOW)
+    assert (answer.status, answer.code) == (400, "InvalidTemplate")
 
 
 @pytest.mark.slow(seconds=0.2)
 @given(st.text(alphabet="[]()',.ab01 -", max_size=40))
 def test_any_text_is_handled(text: str) -> None:
     """Any text in brackets is a valid expression or refused."""
-    with suppress(ArmError):
+    with suppress(TemplateError):
         assert parse_expression(f"[{text}]") is not None
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.evaluation import FUNCTION_NAMES, UNKNOWN, Scope, evaluate
 from providers.arm_templates.relaxed_json import parse_relaxed
 from providers.arm_templates.scope import Budget
-from providers.emulator.http.errors import ArmError
 
 pytestmark = pytest.mark.slow(seconds=0.1)
 
@@ -25,7 +25,7 @@ def a_scope(steps: int = 1000) -> Scope:
 def outcome(expression: str) -> str:
     try:
         return json.dumps(evaluate(f"[{expression}]", a_scope()))
-    except ArmError as error:
+    except TemplateError as error:
         return f"! {error.message}"
 
 
@@ -73,7 +73,7 @@ def test_unknown_arguments(expression: str) -> None:
 
 def test_loops_are_limited() -> None:
     """Nested loops end with an error, and do not occupy the emulator."""
-    with pytest.raises(ArmError, match="iterations"):
+    with pytest.raises(TemplateError, match="iterations"):
         evaluate("[map(range(0, 99), lambda('x', map(range(0, 99), lambda('y', 1))))]", a_scope())
 
 
