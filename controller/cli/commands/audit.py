@@ -14,7 +14,6 @@ from controller.cli.output.standard_output import CommandGroup
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
-    from controller.engine.audit.hash_chain import Anchor
 
 _HELP = """Show or verify the audit trail, in which reconcile and run record all changes.
 
@@ -64,13 +63,11 @@ def command() -> None:
 
 def _anchors(
     _context: click.Context, _parameter: click.Parameter, given: tuple[str, ...]
-) -> tuple[Anchor, ...]:
-    from controller.engine.audit.hash_chain import Anchor
-
-    for one in given:
-        if not re.fullmatch(r"[1-9][0-9]{0,17}:[0-9a-f]{64}", one):
-            raise click.BadParameter(f"{one!r} is not NUMBER:HASH with 64 hexadecimal digits")
-    return tuple(Anchor(int(one.partition(":")[0]), one.partition(":")[2]) for one in given)
+) -> tuple[tuple[int, str], ...]:
+    for head in given:
+        if not re.fullmatch(r"[1-9][0-9]{0,17}:[0-9a-f]{64}", head):
+            raise click.BadParameter(f"{head!r} is not NUMBER:HASH with 64 hexadecimal digits")
+    return tuple((int(head.partition(":")[0]), head.partition(":")[2]) for head in given)
 
 
 @command.command("verify", cls=StrictCommand, help=_VERIFY, epilog=_CODES)
@@ -91,16 +88,13 @@ def _anchors(
     help="Older files of the trail were moved away; start with the first that exists.",
 )
 @printer_options(["text", "json", "yaml"])
-def verify(file: Path, *, heads: tuple[Anchor, ...], archived: bool, printer: Printer) -> int:
+def verify(
+    file: Path, *, heads: tuple[tuple[int, str], ...], archived: bool, printer: Printer
+) -> int:
     """Verify a trail and print the result."""
-    from controller.cli.output.audit_text import examination_document, examination_text, examined
+    from controller.cli.handlers import audit
 
-    found = examined(file, heads=heads, archived=archived)
-    if printer.output == "text":
-        printer.data(examination_text(found, printer.out))
-    else:
-        printer.document(examination_document(found))
-    return 0 if found.intact else 1
+    return audit.verify(file, heads, printer, archived=archived)
 
 
 @command.command("show", cls=StrictCommand, help=_SHOW, epilog=_CODES)
@@ -114,33 +108,9 @@ def verify(file: Path, *, heads: tuple[Anchor, ...], archived: bool, printer: Pr
 @printer_options(["text", "json", "yaml"])
 def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: Printer) -> int:
     """List changes. Problems of the trail are reported on stderr."""
-    from controller.cli.output.audit_text import (
-        change_document,
-        change_lines,
-        examined,
-        failure_lines,
-        matches,
-        recorded_failures,
-    )
-    from controller.cli.output.history_text import deletions_text
-    from controller.engine.audit.deletion_lookup import look_up
-    from controller.formats.views.deletion_facts import deletions_entry
+    from controller.cli.handlers import audit
 
-    found = examined(file, archived=True)
-    for one in found.breaks:
-        printer.message(f"evenkeel: {one.place}: {one.sentence}")
-    changes = [one for one in found.changes if matches(one, fleet, instance)]
-    failures = recorded_failures(found, fleet, instance)
-    deletions = look_up(file, fleet, instance) if instance else ()
-    if printer.output == "text":
-        lines = "\n".join(change_lines(changes, printer.out)) or "no changes recorded"
-        lines = "\n".join([lines, *failure_lines(failures, printer.out)])
-        printer.data(f"{lines}\n\n{deletions_text(deletions, printer.out)}" if deletions else lines)
-    else:
-        listed = [change_document(one) for one in changes]
-        more = deletions_entry(deletions) if instance else {}
-        printer.document({"formatVersion": "1.0", "changes": listed, "failures": failures, **more})
-    return 0 if found.intact else 1
+    return audit.show(file, fleet, instance, printer)
 
 
 @command.command("drift", cls=StrictCommand, help=_DRIFT, epilog=_CODES)
@@ -149,15 +119,6 @@ def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: 
 @printer_options(["text", "json", "yaml"])
 def show_drift(file: Path, *, fleet: str | None, printer: Printer) -> int:
     """List the recorded drift counts. Problems of the trail are reported on stderr."""
-    from controller.cli.handlers.drift_history import drift_document, drift_entries, drift_text
-    from controller.cli.output.audit_text import examined
+    from controller.cli.handlers import audit
 
-    found = examined(file, archived=True)
-    for one in found.breaks:
-        printer.message(f"evenkeel: {one.place}: {one.sentence}")
-    entries = drift_entries(found.observations, fleet)
-    if printer.output == "text":
-        printer.data(drift_text(entries, printer.out))
-    else:
-        printer.document(drift_document(entries))
-    return 0 if found.intact else 1
+    return audit.show_drift(file, fleet, printer)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import click
+from click.shell_completion import get_completion_class
 
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+from controller.cli.output.printer import write
 
 if TYPE_CHECKING:
     from click.shell_completion import ShellComplete
@@ -33,8 +35,6 @@ Examples:
 @click.pass_context
 def command(context: click.Context, shell: str) -> int:
     """Print click's completion script for a shell."""
-    from controller.cli.output.printer import write
-
     program = context.find_root().command
     write(script_of(shell, program).rstrip("\n"))
     return 0
@@ -42,8 +42,6 @@ def command(context: click.Context, shell: str) -> int:
 
 def script_of(shell: str, program: click.Command) -> str:
     """Return the script for one of ``SHELLS``."""
-    from click.shell_completion import get_completion_class
-
     found = get_completion_class(shell)
     if found is None:  # pragma: no cover -- click supports all of SHELLS
         raise click.UsageError(f"no completion for {shell}")

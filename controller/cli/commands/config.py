@@ -60,13 +60,9 @@ def command() -> None:
 @click.pass_context
 def view(context: click.Context, *, origins: bool, printer: Printer) -> int:
     """Print the settings."""
-    from controller.cli.output.config_text import config_document, config_lines
+    from controller.cli.handlers import config
 
-    if printer.output == "text":
-        printer.data("\n".join(config_lines(context, printer.out, origins=origins)))
-    else:
-        printer.document(config_document(context))
-    return 0
+    return config.view(context, printer, origins=origins)
 
 
 @command.command(
@@ -79,22 +75,6 @@ def view(context: click.Context, *, origins: bool, printer: Printer) -> int:
 @printer_options()
 def test_notification(receiver: str, printer: Printer) -> int:
     """Send a test alert."""
-    import asyncio
+    from controller.cli.handlers import config
 
-    from controller.cli.config.hooks import configured_receivers
-    from controller.cli.handlers.receivers import check_urls, send_test
-    from controller.cli.output.exit_codes import CommandError, Exit
-
-    known = configured_receivers()
-    if receiver not in known:
-        hint = (
-            f"the config file has {', '.join(known)}"
-            if known
-            else "add it below `notify` in the config file"
-        )
-        raise CommandError(f"there is no receiver {receiver}", code=Exit.USAGE, hint=hint)
-    check_urls({receiver: known[receiver]})
-    if problem := asyncio.run(send_test(known[receiver])):
-        raise CommandError(f"cannot notify {receiver}: {problem}")
-    printer.data(f"{receiver} accepted a test alert and its resolution")
-    return 0
+    return config.send_test_alert(receiver, printer)

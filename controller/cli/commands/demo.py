@@ -30,8 +30,6 @@ _EPILOG = "Exit codes: 0 success, 1 the fleets did not converge (a bug)."
 @printer_options()
 def command(printer: Printer) -> int:
     """Run the demo."""
-    from controller.cli.simulate.run_demo import Demo
-    from controller.engine.system import event_loop
+    from controller.cli.simulate.run_demo import run_demo
 
-    converged = event_loop.run(Demo(printer).run())
-    return Exit.DONE if converged else Exit.ERROR
+    return Exit.DONE if run_demo(printer) else Exit.ERROR

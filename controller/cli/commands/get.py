@@ -25,7 +25,7 @@ from controller.cli.options.parsing import (
 from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.trail_options import trail_options
-from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
+from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
     import pathlib
@@ -39,8 +39,6 @@ if TYPE_CHECKING:
 
 KINDS = ("fleets", "instances", "events")
 FORMS = FormType(("text", "wide", "name", "json", "yaml", "tsv"), columns=True)
-
-_NO_EVENT_HISTORY = "events are read from the current state; no history is kept between commands"
 
 _HELP = """List fleets, instances or events.
 
@@ -150,8 +148,10 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Fetch the items and print them."""
-    from controller.cli.handlers.fetch_items import ViewRequest, fetch_items, fetch_pages
-    from controller.cli.handlers.print_items import PrintOptions, print_items, print_pages
+    from controller.cli.handlers.fetch_items import ViewRequest
+    from controller.cli.handlers.get import get
+    from controller.cli.handlers.print_items import PrintOptions
+    from controller.cli.handlers.watch_fleets import watch_fleets
 
     if types and kind != "events":
         raise click.UsageError("--types needs the kind events")
@@ -159,14 +159,5 @@ def command(  # noqa: PLR0913 -- one for each option
     request = ViewRequest(kind, names, paths, source, server, selector, types, trail, ports)
     printing = PrintOptions(form, not no_headers, sort_by, query)
     if watch:
-        from controller.cli.handlers.watch_fleets import watch_fleets
-
         return watch_fleets(request, printing, printer, interval)
-    if server is not None and kind == "instances" and printing.can_stream:
-        print_pages(kind, fetch_pages(request, server), printing, printer)
-        return Exit.DONE
-    result = fetch_items(request, printer)
-    print_items(kind, result, printing, printer)
-    if kind == "events" and server is None and trail is None and printing.is_table:
-        printer.message(_NO_EVENT_HISTORY)
-    return result.code
+    return get(request, printing, printer)

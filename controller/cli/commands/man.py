@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from importlib.metadata import version
+
 import click
 
 from controller.cli.options.strict_command import StrictCommand
@@ -23,8 +25,6 @@ Examples:
 @click.pass_context
 def command(context: click.Context) -> int:
     """Generate the page from the commands."""
-    from importlib.metadata import version
-
     from controller.cli.handlers.man import man_page
 
     write(man_page(context.find_root(), version("evenkeel")))

@@ -31,28 +31,6 @@ Examples:
 @printer_options(["text", "json", "yaml"])
 def command(paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer) -> int:
     """Observe once and print the result."""
-    from controller.cli.handlers.observe_fleets import observe_fleets
-    from controller.cli.output.columns import print_columns
-    from controller.cli.output.get_tables import table
-    from controller.cli.output.list_items import items_of
+    from controller.cli.handlers.observe import observe
 
-    gathered = observe_fleets(paths, source, printer)
-    if printer.output != "text":
-        from controller.formats.documents.observation import observation_document
-
-        specs = [fleet_view.observed_fleet.fleet for fleet_view in gathered.fleet_views]
-        observed = {s.plan.fleet: s.observed_fleet.observed for s in gathered.fleet_views}
-        conditions = {
-            fleet_view.plan.fleet: fleet_view.conditions for fleet_view in gathered.fleet_views
-        }
-        printer.document(
-            observation_document(gathered.now, observed, specs=specs, conditions=conditions)
-        )
-        return gathered.code
-    items = items_of("instances", gathered.fleet_views)
-    if items:
-        rows = table("instances", items, gathered.now)
-        printer.data("\n".join(print_columns(rows, width=printer.out.table_width)))
-    else:
-        printer.message("no instances found")
-    return gathered.code
+    return observe(paths, source, printer)

@@ -15,6 +15,7 @@ from controller.cli.options.parsing import read_instances
 from controller.cli.options.recording import recording_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+from controller.spec.choices import Action
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -67,7 +68,6 @@ def _run(
 ) -> int:
     """Run the operation."""
     from controller.cli.handlers.power import PowerRequest, operate
-    from controller.spec.choices import Action
 
     if modes.get("cancel") and modes.get("force"):
         raise click.UsageError("--cancel and --force cannot be combined")

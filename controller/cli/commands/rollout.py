@@ -21,6 +21,7 @@ from controller.cli.options.recording import recording_options
 from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+from controller.core.rollout.control import Command
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -90,7 +91,6 @@ def command(  # noqa: PLR0913 -- one for each option
     from controller.cli.handlers.load_specs import load_specs, select_one
     from controller.cli.handlers.rollout import RolloutRequest, change_rollout
     from controller.cli.handlers.rollout_status import show_rollout
-    from controller.core.rollout.control import Command
 
     if action == "status":
         printer.message(f"evenkeel: {source.sentence}")

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
 from controller.cli.output.printer import write
+from controller.spec.schema import spec_schema
 
 _HELP = """Print the JSON Schema of specs.
 
@@ -24,7 +25,5 @@ Editors with a YAML language server use it if the first line of a spec is
 @click.command("schema", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
 def command() -> int:
     """Print the schema."""
-    from controller.spec.schema import spec_schema
-
     write(json.dumps(spec_schema(), indent=2, ensure_ascii=False))
     return Exit.DONE

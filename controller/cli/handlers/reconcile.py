@@ -11,7 +11,7 @@ from controller.cli.handlers.load_specs import load_specs, warn_about_hooks
 from controller.cli.handlers.observe_fleets import print_errors
 from controller.cli.handlers.open_provider import open_provider
 from controller.cli.handlers.pass_results import end_code, exit_code
-from controller.cli.handlers.reconcile_output import Result, prepare_end_text, print_result
+from controller.cli.handlers.reconcile_output import Result, print_result
 from controller.cli.handlers.removed_specs import removed_specs
 from controller.cli.handlers.saved_plans import apply_saved, plan_from_observation, save_plan
 from controller.cli.options.definitions import DEFAULT_TIMEOUT_SECONDS
@@ -253,7 +253,6 @@ def _with_log(
         note(report)
         answers.note(report)
         _log(printer, [report])
-        prepare_end_text()
 
     return both
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from controller.cli.handlers.observe_fleets import fleet_views_of
@@ -188,12 +187,6 @@ def change_counts(changes: Counter[Verb], operations: int) -> list[str]:
         (operations, "VM operation"),
     ]
     return [counted(count, noun) for count, noun in counts if count]
-
-
-def prepare_end_text() -> None:
-    """Import what ``end_text`` needs. A command does so while it waits for Azure, neither before nor after."""
-    import_module("controller.cli.output.plan_text")
-    import_module("controller.formats.views.fleet_view")
 
 
 def end_text(result: Result, ended: Convergence, screen: Screen, *, command: str) -> str:

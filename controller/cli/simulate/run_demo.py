@@ -23,6 +23,7 @@ from controller.cli.simulate.rollout_record import RolloutRecord
 from controller.engine.converge import EndReason, converge
 from controller.engine.reconciler import reconcile_once
 from controller.engine.setup.services import simulation_services
+from controller.engine.system import event_loop
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView, spread_sentence
 from controller.sources.first_boot_files import read_referenced_file
@@ -46,6 +47,11 @@ START = datetime(2026, 1, 5, 9, 0, tzinfo=UTC)
 TIMEOUT_SECONDS = 3600.0
 SCALED_IN_BY = 3
 DISK_SIZES = (64, 128)
+
+
+def run_demo(printer: Printer) -> bool:
+    """Run the demo, and return whether its fleets have converged."""
+    return event_loop.run(Demo(printer).run())
 
 
 class Demo:

@@ -1,0 +1,72 @@
+"""The commands ``audit verify``, ``show`` and ``drift``. Each returns 1 if the trail is not intact."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.drift_history import drift_document, drift_entries, drift_text
+from controller.cli.output.audit_text import (
+    change_document,
+    change_lines,
+    examination_document,
+    examination_text,
+    examined,
+    failure_lines,
+    matches,
+    recorded_failures,
+)
+from controller.cli.output.history_text import deletions_text
+from controller.engine.audit.deletion_lookup import look_up
+from controller.engine.audit.hash_chain import Anchor
+from controller.formats.views.deletion_facts import deletions_entry
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from controller.cli.output.printer import Printer
+
+
+def verify(
+    file: Path, heads: Sequence[tuple[int, str]], printer: Printer, *, archived: bool
+) -> int:
+    """Verify a trail and print the result. ``heads`` are numbers and hashes of records."""
+    anchors = tuple(Anchor(number, digest) for number, digest in heads)
+    found = examined(file, heads=anchors, archived=archived)
+    if printer.output == "text":
+        printer.data(examination_text(found, printer.out))
+    else:
+        printer.document(examination_document(found))
+    return 0 if found.intact else 1
+
+
+def show(file: Path, fleet: str | None, instance: str | None, printer: Printer) -> int:
+    """List changes. Problems of the trail are reported on stderr."""
+    found = examined(file, archived=True)
+    for gap in found.breaks:
+        printer.message(f"evenkeel: {gap.place}: {gap.sentence}")
+    changes = [change for change in found.changes if matches(change, fleet, instance)]
+    failures = recorded_failures(found, fleet, instance)
+    deletions = look_up(file, fleet, instance) if instance else ()
+    if printer.output == "text":
+        lines = "\n".join(change_lines(changes, printer.out)) or "no changes recorded"
+        lines = "\n".join([lines, *failure_lines(failures, printer.out)])
+        printer.data(f"{lines}\n\n{deletions_text(deletions, printer.out)}" if deletions else lines)
+    else:
+        listed = [change_document(change) for change in changes]
+        more = deletions_entry(deletions) if instance else {}
+        printer.document({"formatVersion": "1.0", "changes": listed, "failures": failures, **more})
+    return 0 if found.intact else 1
+
+
+def show_drift(file: Path, fleet: str | None, printer: Printer) -> int:
+    """List the recorded drift counts. Problems of the trail are reported on stderr."""
+    found = examined(file, archived=True)
+    for gap in found.breaks:
+        printer.message(f"evenkeel: {gap.place}: {gap.sentence}")
+    entries = drift_entries(found.observations, fleet)
+    if printer.output == "text":
+        printer.data(drift_text(entries, printer.out))
+    else:
+        printer.document(drift_document(entries))
+    return 0 if found.intact else 1

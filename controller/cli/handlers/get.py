@@ -1,0 +1,27 @@
+"""The command ``get``: lists fleets, instances or events."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.fetch_items import ViewRequest, fetch_items, fetch_pages
+from controller.cli.handlers.print_items import PrintOptions, print_items, print_pages
+from controller.cli.output.exit_codes import Exit
+
+if TYPE_CHECKING:
+    from controller.cli.output.printer import Printer
+
+_NO_EVENT_HISTORY = "events are read from the current state; no history is kept between commands"
+
+
+def get(request: ViewRequest, printing: PrintOptions, printer: Printer) -> int:
+    """Fetch the items once, print them and return the exit code."""
+    kind, server = request.kind, request.server
+    if server is not None and kind == "instances" and printing.can_stream:
+        print_pages(kind, fetch_pages(request, server), printing, printer)
+        return Exit.DONE
+    result = fetch_items(request, printer)
+    print_items(kind, result, printing, printer)
+    if kind == "events" and server is None and request.trail is None and printing.is_table:
+        printer.message(_NO_EVENT_HISTORY)
+    return result.code
