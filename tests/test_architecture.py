@@ -17,141 +17,39 @@ PRODUCT = tuple(
 """``__main__`` is above all layers: it only calls the command line, and nothing imports it."""
 EVERYTHING = (*PRODUCT, *sources("tests"), *sources("benchmarks"))
 
-FEATURES = {
-    "providers.companions",
-    "providers.early_warnings",
-    "providers.images",
-    "providers.migration",
-    "providers.monitoring",
-    "providers.observation",
-    "providers.protection",
-    "providers.slots",
-    "providers.summary",
-    "providers.traffic",
+LAYERS = ("cli", "web", "importing", "engine", "sources", "formats", "core", "spec")
+"""The packages of ``controller``. Each imports only from those after it, and from the interface in ``providers``."""
+
+IMPLEMENTATIONS = {
+    "providers.azure": ("controller.engine.setup",),
+    "providers.simulated": (
+        "controller.engine.setup",
+        "controller.cli.simulate",
+        "controller.cli.handlers.emulator",
+        "providers.emulator",
+    ),
+    "providers.emulator": ("controller.cli.handlers.emulator", "controller.cli.pytest_plugin"),
+    "providers.arm_templates": ("controller.importing", "providers.emulator"),
 }
-"""The optional protocols of providers, with their values."""
-CONTRACT = {
-    *FEATURES,
-    "providers.catalog",
-    "providers.base",
-    "providers.errors",
-    "providers.leases",
-    "providers.azure_errors",
-    "providers.middleware",
+"""The packages in ``providers``, and who may import each. The modules beside them are the interface."""
+
+WITH_EFFECTS = {
     "providers.clock_skew",
     "providers.correlation",
+    "providers.errors",
+    "providers.leases",
+    "providers.middleware",
+    "providers.private_files",
     "providers.shielding",
 }
-FACTS = {"providers.sizes", "providers.regions", "providers.limits"}
-ENCODINGS = "providers.encodings"
-PRIVATE = "providers.private_files"
-DOCUMENTS, LIMITS = "providers.documents", "providers.limits"
-LEAVES = (
-    "catalog",
-    "correlation",
-    "documents",
-    "encodings",
-    "errors",
-    "leases",
-    "moved",
-    "operations",
-    "regions",
-    "shielding",
-)
-BELOW: dict[str, set[str]] = {
-    "controller.spec": {
-        "providers.companions",
-        "providers.base",
-        DOCUMENTS,
-        ENCODINGS,
-        *FACTS,
-    },
-    "controller.sources": {"controller.spec", ENCODINGS, PRIVATE, "providers.limits"},
-    "controller.core": {
-        "providers.catalog",
-        "providers.early_warnings",
-        "providers.images",
-        "providers.companions",
-        "controller.spec",
-        "providers.base",
-        "providers.azure_errors",
-        "providers.migration",
-        "providers.slots",
-        "providers.summary",
-        DOCUMENTS,
-        LIMITS,
-    },
-    "controller.formats": {
-        PRIVATE,
-        "providers.companions",
-        "controller.core",
-        "controller.spec",
-        "providers.base",
-        "providers.azure_errors",
-        "providers.migration",
-        "providers.slots",
-    },
-    "controller.engine": {
-        "controller.core",
-        "controller.spec",
-        "controller.sources",
-        "controller.formats",
-        PRIVATE,
-        *CONTRACT,
-    },
-    "controller.web": {"controller.engine", "controller.core", "controller.formats", *CONTRACT},
-    "controller.cli": {
-        "controller.engine",
-        "controller.web",
-        "controller.formats",
-        "controller.sources",
-        "controller.spec",
-        "controller.core",
-        ENCODINGS,
-        PRIVATE,
-        *CONTRACT,
-        *FACTS,
-    },
-    **{f"providers.{name}": set() for name in LEAVES},
-    PRIVATE: set(),
-    "providers.base": {"providers.catalog", "providers.operations", "providers.traffic"},
-    "providers.azure_errors": {"providers.errors"},
-    "providers.middleware": {"providers.base", "providers.errors", *FEATURES},
-    **{name: {"providers.base", "providers.errors"} for name in FEATURES},
-    "providers.released_names": {"providers.base"},
-    "providers.clock_skew": {"providers.errors"},
-    "providers.sizes": {"providers.base"},
-    "providers.limits": {"providers.base", "providers.sizes"},
-    "providers.simulated": {
-        "providers.documents",
-        ENCODINGS,
-        PRIVATE,
-        *CONTRACT,
-        *FACTS,
-    },
-    "providers.azure": {LIMITS, DOCUMENTS, *CONTRACT, *FACTS},
-    "providers.emulator": {
-        LIMITS,
-        "providers.simulated",
-        "providers.documents",
-        PRIVATE,
-        *CONTRACT,
-        *FACTS,
-    },
-}
-"""What each package may import from the project, besides itself."""
+"""Modules of the interface that are about requests and files. No layer below ``engine`` needs them."""
 
-COMPOSE = {
-    "controller.importing.arm_template": "providers.emulator",
-    "controller.engine.setup.compose": "providers.simulated providers.azure",
-    "controller.engine.setup.leases": "providers.azure",
-    "controller.cli.simulate.run_demo": "providers.simulated controller",
-    "controller.cli.simulate.run_rollout": "providers.simulated",
-    "controller.cli.simulate.run_zone_loss": "providers.simulated",
-    "controller.cli.pytest_plugin": "providers.emulator",
-    "controller.cli.commands.emulator": "providers.emulator providers.simulated",
-}
-"""Modules that create providers or use a part of one, and what they may import beyond their layer."""
+RECORDS_OF_GUARD = (
+    "controller.core.autoscale.counts",
+    "controller.core.cost.record",
+    "controller.core.rollout.versions",
+)
+"""Record modules: they read a tag or compute a value, and decide nothing."""
 
 OUTSIDE = {
     "aiohttp": (
@@ -245,35 +143,85 @@ CLOCK_READS = re.compile(
 )
 
 
-def imports_of(one: Source) -> Iterator[Import]:
+def imports_of(source: Source) -> Iterator[Import]:
     """Imports from the project itself."""
-    return (
-        found for found in one.imports if found.module.split(".")[0] in {"controller", "providers"}
-    )
+    return (found for found in source.imports if is_in(found.module, "controller", "providers"))
 
 
-def allowed(one: Source, target: str) -> bool:
-    here = package(one.name)
-    return target in {here, "providers.moved", *BELOW[here], *COMPOSE.get(one.name, "").split()}
+def is_in(module: str, *places: str) -> bool:
+    """Whether a dotted name is one of these modules or packages, or is below one."""
+    return any(f"{module}.".startswith(f"{place}.") for place in places)
+
+
+def imports_from(*places: str) -> Iterator[tuple[Source, Import]]:
+    """Yield the imports from the project in these packages."""
+    for source in PRODUCT:
+        if is_in(source.name, *places):
+            yield from ((source, found) for found in imports_of(source))
 
 
 def test_imports_follow_the_layers() -> None:
-    """Each package imports only what the table of layers allows, for annotations too."""
+    """No layer imports from one above it, not even for annotations."""
+    layers = [f"controller.{name}" for name in LAYERS]
     wrong = [
-        one.at(found.line, f"imports {found.module}")
-        for one in PRODUCT
-        if package(one.name) in BELOW
-        for found in imports_of(one)
-        if not allowed(one, package(found.module))
+        source.at(found.line, found.module)
+        for depth, layer in enumerate(layers)
+        for source, found in imports_from(layer)
+        if is_in(found.module, *layers[:depth])
     ]
     assert wrong == []
 
 
 def test_every_package_has_a_layer() -> None:
-    """The table of layers has all packages, and no import is relative."""
-    unknown = {package(one.name) for one in PRODUCT if "." in one.name} - set(BELOW)
-    relative = [one.where for one in EVERYTHING if RELATIVE_IMPORT.search(one.text)]
-    assert (unknown, relative) == (set(), [])
+    """The tables here have all packages, and no import is relative."""
+    packages = {package(source.name) for source in PRODUCT if source.where.count("/") > 1}
+    assert packages == {*(f"controller.{name}" for name in LAYERS), *IMPLEMENTATIONS}
+    assert [source.where for source in EVERYTHING if RELATIVE_IMPORT.search(source.text)] == []
+
+
+def test_providers_are_used_through_the_interface() -> None:
+    """Each provider is imported only where it is chosen; the emulator only by its command and the pytest plugin."""
+    wrong = [
+        source.at(found.line, found.module)
+        for source, found in imports_from("controller", "providers")
+        for name, users in IMPLEMENTATIONS.items()
+        if is_in(found.module, name) and not is_in(source.name, name, *users)
+    ]
+    assert wrong == []
+
+
+def test_lower_layers_send_no_requests() -> None:
+    """The layers below the engine import only values and facts from ``providers``."""
+    lower = [f"controller.{name}" for name in LAYERS[LAYERS.index("engine") + 1 :]]
+    wrong = [
+        source.at(found.line, found.module)
+        for source, found in imports_from(*lower)
+        if is_in(found.module, *WITH_EFFECTS)
+    ]
+    assert wrong == []
+
+
+def test_model_is_the_base_of_core() -> None:
+    """``core.model`` imports nothing else from the core."""
+    wrong = [
+        source.at(found.line, found.module)
+        for source, found in imports_from("controller.core.model")
+        if is_in(found.module, "controller.core")
+        and not is_in(found.module, "controller.core.model")
+    ]
+    assert wrong == []
+
+
+def test_guard_shares_no_decisions() -> None:
+    """The guard imports from the core only the model and record modules."""
+    independent = ("controller.core.guard", *RECORDS_OF_GUARD)
+    wrong = [
+        source.at(found.line, found.module)
+        for source, found in imports_from("controller.core.guard")
+        if is_in(found.module, "controller.core")
+        and not is_in(found.module, "controller.core.model", *independent)
+    ]
+    assert wrong == []
 
 
 def test_core_uses_only_spec_values() -> None:
@@ -361,7 +309,7 @@ def test_third_party_imports_are_listed() -> None:
         for one in PRODUCT
         for found in one.imports
         if (top := found.module.split(".")[0]) not in ours
-        and not any(f"{one.name}.".startswith(f"{place}.") for place in OUTSIDE.get(top, ()))
+        and not is_in(one.name, *OUTSIDE.get(top, ()))
     ]
     assert wrong == []
 

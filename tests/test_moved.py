@@ -1,4 +1,4 @@
-"""What programs imported from version 0.1.0 still works, and warns."""
+"""What programs imported from a released version still works, and warns."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ def test_old_modules_are_found() -> None:
         with pytest.warns(DeprecationWarning, match=new):
             found = import_module(old)
         for name, member in vars(import_module(new)).items():
-            if not name.startswith("_") and f"{old}:{name}" not in TABLE:
+            is_elsewhere = f"{old}:{name}" in TABLE or f"{old}.{name}" in TABLE
+            if not name.startswith("_") and not is_elsewhere:
                 assert getattr(found, name) is member, f"{old}.{name}"
 
 
@@ -36,6 +37,15 @@ def test_old_members_are_found() -> None:
         (module, _, name), (place, _, member) = old.partition(":"), new.partition(":")
         if name:
             assert getattr(import_module(module), name) is getattr(import_module(place), member)
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_old_submodules_are_found() -> None:
+    """``from OLD_PACKAGE import MODULE`` gives that module, also if the new package has another one of this name."""
+    for old in TABLE:
+        parent, _, name = old.rpartition(".")
+        if ":" not in old:
+            assert getattr(__import__(parent, fromlist=[name]), name).__name__ == old
 
 
 def test_unknown_names_fail_as_usual() -> None:

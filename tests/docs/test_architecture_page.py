@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from tests.docs.pages import DOCS, ROOT, blocks
-from tests.test_architecture import BELOW
+from tests.test_architecture import LAYERS
 
 PAGE = DOCS / "architecture.md"
 TEXT = PAGE.read_text()
@@ -33,12 +33,9 @@ def packages_in(tree: str) -> Iterator[str]:
 
 
 def test_layers_have_this_order() -> None:
-    """No package imports from one that the page names before it."""
+    """The page has the layers in the order that the test of the architecture enforces."""
     line = next(line for line in TEXT.splitlines() if line.startswith("`cli` → "))
-    order = [f"controller.{name}" for name in re.findall(r"`(\w+)`", line)]
-    assert set(order) == {name for name in BELOW if name.startswith("controller.")}
-    earlier = {name: set(order[:at]) for at, name in enumerate(order)}
-    assert {name: BELOW[name] & earlier[name] for name in order} == {name: set() for name in order}
+    assert re.findall(r"`(\w+)`", line) == [*LAYERS, "providers"]
 
 
 def test_named_files_exist() -> None:
