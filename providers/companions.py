@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
+from providers.moved import forward
+
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -163,3 +165,7 @@ class CompanionProvider(Protocol):
     ) -> Mapping[str, Sequence[NatPort]]:
         """Return the ports that the NAT rules of a load balancer's backend pool give these instances, by name."""
         ...
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from providers.base import Health, PowerState, ProvisioningState
 from providers.errors import Rejected
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -111,3 +112,7 @@ def old_set_control(provider: Provider) -> OldSetControl:
             "MigrationNotSupported", "this provider cannot migrate; remove spec.migrateFrom"
         )
     return provider
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

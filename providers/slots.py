@@ -11,6 +11,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from providers.errors import Rejected
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -133,3 +134,7 @@ def slot_control(provider: Provider) -> SlotControl:
             "this provider cannot keep disks and NICs for later VMs; remove spec.identity",
         )
     return provider
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
 from providers.base import PowerState, ProvisioningState
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
@@ -51,3 +52,7 @@ class StateLister(Protocol):
         Raises ``ProviderError``.
         """
         ...
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeAlias
 
+from providers.moved import forward
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from datetime import datetime
@@ -87,3 +89,6 @@ class Services:
 
 
 NO_SERVICES = Services()
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -1,1 +1,8 @@
 """The commands ``simulate`` and ``demo``: fleets in a simulated region, in virtual time."""
+
+from typing import TYPE_CHECKING
+
+from providers.moved import forward
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -1,1 +1,8 @@
 """Where VMs are created: zones and fault domains, sizes, quota, the Spot mix, subnets."""
+
+from typing import TYPE_CHECKING
+
+from providers.moved import forward
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -1,1 +1,8 @@
 """Scale-in and scale-out: which VMs are deleted, and how many are created."""
+
+from typing import TYPE_CHECKING
+
+from providers.moved import forward
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -1,1 +1,8 @@
 """What is reported about a fleet: conditions, events, notes and alerts."""
+
+from typing import TYPE_CHECKING
+
+from providers.moved import forward
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)
