@@ -9,10 +9,8 @@ a fixed piece of plain Python measured in the same run, so that results from dif
 from __future__ import annotations
 
 import argparse
-import importlib
 import json
 import os
-import pkgutil
 import resource
 import subprocess
 import sys
@@ -105,11 +103,7 @@ def _best(figures: list[Figure]) -> Figure:
 
 def _measure_here(name: str) -> dict[str, float]:
     from benchmarks import workloads
-    from controller import core
 
-    # The planner imports some of its parts on first use. The time for imports is in the other table.
-    for module in pkgutil.walk_packages(core.__path__, "controller.core."):
-        importlib.import_module(module.name)
     work = getattr(workloads, name)()
     started = time.process_time()
     work()

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 
-from controller.engine.setup.preloading import OF_DAEMON, modules_of
+from controller.engine.setup.preloading import OF_DAEMON
 from tests.harness.source_files import ROOT, Import, Source, package, sources, spelled
 
 PRODUCT = tuple(
@@ -39,10 +39,9 @@ WITH_EFFECTS = {
     "providers.errors",
     "providers.leases",
     "providers.middleware",
-    "providers.private_files",
     "providers.shielding",
 }
-"""Modules of the interface that are about requests and files. No layer below ``engine`` needs them."""
+"""Modules of the interface that are about requests. No layer below ``engine`` needs them."""
 
 RECORDS_OF_GUARD = (
     "controller.core.autoscale.counts",
@@ -245,6 +244,7 @@ def test_core_is_pure() -> None:
         if package(one.name) == "controller.core"
         for found in one.imports
         if (top := found.module.split(".")[0]) in IMPURE
+        or is_in(found.module, "providers.private_files")
         or top not in {*sys.stdlib_module_names, "controller", "providers"}
     ]
     assert wrong == []
@@ -341,7 +341,7 @@ def test_declared_packages_are_known() -> None:
 
 
 _WHILE_A_DAEMON_STARTS = {
-    "controller.engine.setup.compose",
+    "controller.engine.setup.azure_provider",
     "controller.engine.setup.leases",
     "providers.azure.http.pipeline",
 }
@@ -353,11 +353,10 @@ def test_daemon_imports_nothing_late() -> None:
     own = {one.name: one for one in PRODUCT}
     pending = [
         "controller.cli.handlers.run",
-        "controller.cli.handlers.spot_notice_server",
-        "controller.cli.handlers.receivers",
+        "controller.engine.setup.azure_provider",
+        "controller.engine.setup.simulated_provider",
+        *OF_DAEMON,
     ]
-    for name in (*OF_DAEMON, "providers.azure", "providers.simulated"):
-        pending += modules_of(name)
     loaded: set[str] = set()
     late: set[tuple[str, str]] = set()
     while pending:

@@ -24,7 +24,7 @@ def main() -> None:
                 "  Nothing was run. Take the other package off PYTHONPATH, or install Evenkeel in an\n"
                 "  environment of its own, with `pipx install` or `uv tool install`."
             )
-    from controller.cli.main import main as run
+    from controller.cli.main import main as run  # noqa: PLC0415 -- only after the check
 
     run()
 

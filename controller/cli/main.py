@@ -142,7 +142,7 @@ def cli(context: click.Context, config_file: str | None) -> None:
     """Read the config file before the command reads its options."""
     # Unlike the method of ``Path``, this is no error if the directory is closed to the user, as for a service.
     if config_file is not None or os.path.exists(_SYSTEM_FILE):  # noqa: PTH110
-        from controller.cli.config.apply import configure
+        from controller.cli.config.apply import configure  # noqa: PLC0415 -- only with a config file
 
         configure(context, config_file)
 

@@ -32,8 +32,8 @@ def azure_compute(
     """An emulator of Azure Resource Manager with an empty region, on a port of its own."""
     given = _marked(request)
     try:
-        from controller.engine.system.clock import WallClock
-        from providers.emulator.azure_compute import Options, running
+        from controller.engine.system.clock import WallClock  # noqa: PLC0415 -- only for the fixture
+        from providers.emulator.azure_compute import Options, running  # noqa: PLC0415 -- only for the fixture
     except ImportError as error:
         raise pytest.UsageError(
             f"azure_compute cannot import Evenkeel: {error}. Evenkeel's packages are called `controller` "

@@ -11,10 +11,10 @@ import contextlib
 import fcntl
 import functools
 import gc
-import importlib
 import io
 import marshal
 import os
+import pkgutil
 import signal
 import socket
 import subprocess
@@ -32,40 +32,14 @@ if TYPE_CHECKING:
 
 IMPORTED = (
     "controller.cli.config.apply",
-    "controller.cli.handlers.audit_recording",
-    "controller.cli.handlers.reconcile",
-    "controller.cli.handlers.run",
-    "controller.cli.handlers.saved_plans",
-    "controller.cli.handlers.scale_set_tags",
-    "controller.cli.handlers.print_items",
-    "controller.cli.handlers.removed_specs",
-    "controller.cli.handlers.wait",
-    "controller.cli.output.progress",
     "controller.cli.simulate.run_rollout",
-    "controller.cli.simulate.run_simulation",
-    "controller.core.companions.backup",
-    "controller.core.disruption.floor",
-    "controller.core.scaling.deletion_guards",
-    "controller.core.scaling.victims",
-    "controller.engine.execute.steps",
-    "controller.engine.execute.manager_record",
-    "controller.engine.hooks.hook_runners",
-    "controller.formats.documents.plan_document",
-    "controller.sources.watch",
-    "controller.spec.pydantic_errors",
+    "controller.engine.setup.azure_provider",
+    "controller.engine.setup.simulated_provider",
     "providers.azure.http.identity",
     "providers.azure.leases",
-    "providers.azure.provider",
-    "providers.emulator.certificate",
-    "providers.emulator.deployments.handlers",
-    "providers.emulator.server",
-    "providers.emulator.services",
-    "providers.simulated.provider",
-    "providers.simulated.real_time_provider",
-    "providers.simulated.region_file",
-    "providers.simulated.scenario_file",
-    "pydantic.dataclasses",
+    "azure.mgmt.compute.aio",
 )
+"""What commands import late, besides their handlers."""
 INSTALLED = Path(sys.executable).parent
 _SHARED = "PYTEST_PRELOADED_PROGRAM"
 
@@ -157,14 +131,14 @@ def preload() -> None:
     """Do what each command would do first: import modules, and build the validators of specs."""
     import click
 
+    from controller.cli import handlers
     from controller.cli.main import cli
     from controller.engine.setup import preloading
     from controller.spec.compile import compile_specs
     from controller.spec.yaml.source import SourceFile
 
-    preloading.preload(*preloading.OF_DAEMON, "providers.azure", "providers.simulated")
-    for name in IMPORTED:
-        importlib.import_module(name)
+    found = pkgutil.iter_modules(handlers.__path__, f"{handlers.__name__}.")
+    preloading.preload(*preloading.OF_DAEMON, *IMPORTED, *(module.name for module in found))
     context = click.Context(cli)
     for name in cli.list_commands(context):
         cli.get_command(context, name)

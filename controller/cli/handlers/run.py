@@ -127,7 +127,7 @@ def run(request: RunRequest) -> int:
         ) as composition,
         without_blocking(sys.stderr) as log_stream,
     ):
-        preload(*OF_DAEMON, f"providers.{request.source.provider}")
+        preload(*OF_DAEMON)
         composition.preload()
         return composition.run(_Run(request, composition, state, lease).run(log_stream))
 

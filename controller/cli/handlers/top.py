@@ -64,7 +64,7 @@ def top(request: ViewRequest, printer: Printer, interval: float | None) -> int:
 
 
 def _redraw(found: Iterator[Sample], screen: Screen) -> None:
-    from controller.cli.output.live_view import live_table
+    from controller.cli.output.live_view import live_table  # noqa: PLC0415 -- rich is slow to import
 
     first = next(found)
     with live_table(screen) as draw:

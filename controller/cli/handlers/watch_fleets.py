@@ -86,7 +86,7 @@ def _observations(
 def _redraw(
     kind: str, results: Iterator[ViewResult], printing: PrintOptions, printer: Printer
 ) -> None:
-    from controller.cli.output.live_view import live_table
+    from controller.cli.output.live_view import live_table  # noqa: PLC0415 -- rich is slow to import
 
     with live_table(printer.out) as draw:
         for result in results:

@@ -91,7 +91,7 @@ def notice_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 def _check(file: Path) -> None:
-    from controller.engine.spot_notices.attestation import read_authorities
+    from controller.engine.spot_notices.attestation import read_authorities  # noqa: PLC0415 -- cryptography is slow to import
 
     try:
         read_authorities(file)

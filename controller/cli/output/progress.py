@@ -215,7 +215,7 @@ def progress(
     if not screen.live:
         yield LineProgress(fleets, screen, write, started).note
         return
-    from controller.cli.output.live_view import live_view
+    from controller.cli.output.live_view import live_view  # noqa: PLC0415 -- rich is slow to import
 
     with live_view(fleets, screen, started) as note:
         yield note

@@ -64,7 +64,7 @@ class ConfiguredHooks:
         if hook.command:
             return await run_command(hook, body, self.environment)
         # The HTTP library takes long to import.
-        from controller.engine.hooks.hook_request import post
+        from controller.engine.hooks.hook_request import post  # noqa: PLC0415 -- aiohttp is slow to import
 
         return await post(hook, body, self.environment)
 

@@ -152,7 +152,7 @@ class Sampler:
             return ExecSource(definition, values, environment)
         if definition.kind is SourceKind.AZURE_MONITOR:
             return azure_source.AzureMonitorSource(definition, values, fleet.ref, self._provider)
-        from controller.engine.metric_sources.prometheus_source import PrometheusSource
+        from controller.engine.metric_sources.prometheus_source import PrometheusSource  # noqa: PLC0415 -- aiohttp is slow to import
 
         return PrometheusSource(definition, values, environment)
 

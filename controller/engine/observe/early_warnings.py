@@ -121,7 +121,7 @@ class _Check:
             return list(certificate_findings(name, day, self.now.date()))
 
         async def read() -> date | None:
-            from controller.engine.observe.certificate_files import expiry
+            from controller.engine.observe.certificate_files import expiry  # noqa: PLC0415 -- cryptography is slow to import
 
             return expiry(path, is_bundle=is_bundle)
 

@@ -196,7 +196,7 @@ def _held_leases(settings: LeaseSettings) -> HeldLeases:
 
 
 def _store(settings: LeaseSettings, call_seconds: float) -> AzureLeases:
-    from providers.azure.leases import AzureLeases
+    from providers.azure.leases import AzureLeases  # noqa: PLC0415 -- only for leases in Azure
 
     try:
         address = LeaseAddress.parse(settings.lease)
@@ -206,13 +206,13 @@ def _store(settings: LeaseSettings, call_seconds: float) -> AzureLeases:
 
 
 def _access(environment: Mapping[str, str]) -> LeaseAccess:
-    from providers.azure.http.identity import (
+    from providers.azure.http.identity import (  # noqa: PLC0415 -- azure-identity is slow to import
         IdentityError,
         cloud_of,
         credential_kind,
         credential_of,
     )
-    from providers.azure.leases import LeaseAccess
+    from providers.azure.leases import LeaseAccess  # noqa: PLC0415 -- only for leases in Azure
 
     key = environment.get(STORAGE_KEY)
     if key:

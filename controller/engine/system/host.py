@@ -37,8 +37,7 @@ def free_bytes(directory: Path) -> int:
 
 
 def _watch(watched: Callable[[], Watched], on_hint: Callable[[], None]) -> FileWatcher:
-    # Loaded only by the daemon, because commands watch no files.
-    from controller.sources.watch import Watch
+    from controller.sources.watch import Watch  # noqa: PLC0415 -- only the daemon needs watchfiles
 
     return Watch(watched, on_hint)
 

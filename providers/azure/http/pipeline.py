@@ -123,7 +123,7 @@ class Connection:
     def compute(self, subscription: str) -> ComputeManagementClient:
         """The SDK's client for a subscription. It is large, so it is imported at the first change."""
         if subscription not in self._clients:
-            from azure.mgmt.compute.aio import ComputeManagementClient
+            from azure.mgmt.compute.aio import ComputeManagementClient  # noqa: PLC0415 -- only changes need the SDK
 
             self._clients[subscription] = ComputeManagementClient(
                 self._credential,
