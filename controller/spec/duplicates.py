@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, cast
 
 from controller.spec.drafts import NAME, SCALE_SET
 from controller.spec.error_codes import Code
-from controller.spec.naming_values import patterns
 from controller.spec.rules.naming import naming_of
+from controller.spec.values import patterns
 from controller.spec.yaml.nodes import text_at, value_span
 from controller.spec.yaml.source import Problem
 

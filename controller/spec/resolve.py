@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from datetime import UTC
+from datetime import UTC, date, timedelta
 from typing import TYPE_CHECKING
 
 from controller.spec import values
-from controller.spec.autoscale_resolve import resolve_autoscale
+from controller.spec import values as autoscale_values
 from controller.spec.azure.local_disks import keeps_data_on_host
 from controller.spec.azure.vm import vm_properties
 from controller.spec.digest import fingerprints, sha256
-from controller.spec.identity_values import Identity
-from controller.spec.lifecycle_values import FollowedImage, KeepFailed
 from controller.spec.model.fleet import APPROVE
 from controller.spec.model.names import parse_time
 from controller.spec.model.windows import (
@@ -27,6 +25,7 @@ from controller.spec.rules.fleet import is_managed_image
 from controller.spec.rules.naming import naming_of
 from controller.spec.rules.view import PoolView, pools_of
 from controller.spec.size_selection import select
+from controller.spec.values import FollowedImage, Identity, KeepFailed
 from providers.base import ScaleSetRef
 from providers.sizes import size_name
 
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from controller.spec.model import control
+    from controller.spec.model.autoscale import Autoscale, Schedule
     from controller.spec.model.control import Limits, Protection, Suspension
     from controller.spec.model.fleet import AzurePlace, FleetDocument
     from controller.spec.model.maintenance import Drain, Operation, Rebalance, Repair
@@ -43,9 +43,10 @@ if TYPE_CHECKING:
     from controller.spec.yaml.nodes import Path
     from providers.base import Document, Json
 
-
 MAX_SPREADING_COUNT = 1
 """Azure represents max spreading, and every zonal scale set, by a fault domain count of 1."""
+
+_STABILIZATION_MINUTES = {"LookAhead": 15, "HPA": 5}
 
 
 @dataclass(frozen=True, slots=True)
@@ -359,4 +360,41 @@ def _limits(limits: Limits) -> values.Limits:
             )
             for entry in limits.overrides
         ),
+    )
+
+
+def resolve_autoscale(block: Autoscale) -> autoscale_values.Autoscale:
+    """Return the values of a block, with all defaults filled in."""
+    minutes = block.stabilization_minutes or _STABILIZATION_MINUTES[block.algorithm]
+    return autoscale_values.Autoscale(
+        min_replicas=block.min_replicas,
+        max_replicas=block.max_replicas,
+        metrics=tuple(
+            autoscale_values.MetricTarget(one.name, float(one.target_per_member))
+            for one in block.metrics
+        ),
+        schedules=tuple(
+            _schedule(one, block.time_zone) for one in block.schedules if one.running is None
+        ),
+        off_hours=tuple(
+            _schedule(one, block.time_zone) for one in block.schedules if one.running is not None
+        ),
+        stabilization=timedelta(minutes=minutes),
+        fallback_replicas=block.fallback_replicas,
+        learn_weeks=block.learn_weeks,
+        algorithm=autoscale_values.Algorithm(block.algorithm),
+        warm_members=block.warm.members if block.warm else 0,
+        zone=time_zone(block.time_zone),
+    )
+
+
+def _schedule(schedule: Schedule, default_zone: str) -> autoscale_values.Schedule:
+    return autoscale_values.Schedule(
+        name=schedule.name,
+        min_replicas=schedule.min_replicas or schedule.running or 0,
+        ready_at=time_of_day(schedule.ready_at or schedule.start or ""),
+        until=time_of_day(schedule.until),
+        zone=time_zone(schedule.time_zone or default_zone),
+        days=frozenset(map(DAYS.index, schedule.days or DAYS)),
+        on=date.fromisoformat(schedule.date) if schedule.date else None,
     )

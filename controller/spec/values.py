@@ -7,28 +7,19 @@ pool, whose name is empty.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from datetime import UTC, timedelta
+from enum import StrEnum
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.spec import autoscale_values as autoscaling
 from controller.spec import choices
-from controller.spec import migration_values as migrating
-from controller.spec import naming_values as names
 from controller.spec.digest import comparable
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from datetime import datetime, time, tzinfo
+    from datetime import date, datetime, time, tzinfo
 
-    from controller.spec.identity_values import Identity
-    from controller.spec.lifecycle_values import FollowedImage, KeepFailed
     from providers.base import Document, ScaleSetRef
 
-Algorithm: TypeAlias = autoscaling.Algorithm
-Direction: TypeAlias = migrating.Direction
-Naming: TypeAlias = names.Naming
-Autoscale: TypeAlias = autoscaling.Autoscale
-MetricTarget: TypeAlias = autoscaling.MetricTarget
-Schedule: TypeAlias = autoscaling.Schedule
 Action: TypeAlias = choices.Action
 DeletionMode: TypeAlias = choices.DeletionMode
 DeletionPolicy: TypeAlias = choices.DeletionPolicy
@@ -40,6 +31,134 @@ SizeAllocation: TypeAlias = choices.SizeAllocation
 VictimAge: TypeAlias = choices.VictimAge
 VictimOrder: TypeAlias = choices.VictimOrder
 WhenUnsatisfiable: TypeAlias = choices.WhenUnsatisfiable
+
+FLEET, SERIAL, SLOT = "{fleet}", "{serial}", "{slot}"
+
+
+@dataclass(frozen=True, slots=True)
+class Naming:
+    """VMs are called ``PREFIX-SERIAL``. ``host`` contains ``{serial}`` or ``{slot}``; if empty, host names are the usual ones."""
+
+    prefix: str
+    host: str = ""
+
+    @property
+    def record(self) -> str:
+        """The value of the tag of the scale set: both patterns."""
+        return f"{self.prefix}-{SERIAL} {self.host}".strip()
+
+    def host_name(self, serial: int, slot: str = "") -> str:
+        """Return the host name of a VM. ``slot`` is the key of its slot."""
+        return self.host.replace(SERIAL, f"{serial:06d}").replace(SLOT, slot.replace("/", "-"))
+
+
+def patterns(fleet: str, naming: Naming | None) -> tuple[tuple[str, str], ...]:
+    """Return the kinds and patterns of the names that no other fleet of the resource group may have."""
+    vm = f"{naming.prefix if naming else fleet}-{SERIAL}"
+    return ("VM names", vm), ("host names", naming.host.lower() if naming and naming.host else vm)
+
+
+class Direction(StrEnum):
+    """Whether a migration continues, rests or is undone."""
+
+    FORWARD = "Forward"
+    PAUSED = "Paused"
+    BACK = "Back"
+
+
+@dataclass(frozen=True, slots=True)
+class FollowedImage:
+    """New versions of an image are rolled out at this age, except those in ``skip``."""
+
+    min_age_days: int
+    skip: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class KeepFailed:
+    """How many failed VMs are kept for analysis, and for how long."""
+
+    members: int
+    hours: int
+
+
+@dataclass(frozen=True, slots=True)
+class Identity:
+    """What a slot keeps while its VMs come and go.
+
+    ``copies_disks``: disks in ``lost_zones`` are copied to another zone. ``start_empty`` are the slots, as ``2`` or ``data/2``,
+    that may get empty disks in place of missing or lost ones.
+    """
+
+    keeps_disks: bool = True
+    keeps_address: bool = True
+    keeps_host_name: bool = True
+    copies_disks: bool = False
+    lost_zones: frozenset[str] = frozenset()
+    start_empty: frozenset[str] = frozenset()
+
+    def leaves(self, slot: str, zone: str | None) -> bool:
+        """Whether a slot whose disks are in this zone gets others in another zone."""
+        return zone in self.lost_zones and (self.copies_disks or slot in self.start_empty)
+
+
+class Algorithm(StrEnum):
+    """``LOOK_AHEAD`` creates VMs for the demand that it expects when they serve, ``HPA`` for the present demand."""
+
+    LOOK_AHEAD = "LookAhead"
+    HPA = "HPA"
+
+
+@dataclass(frozen=True, slots=True)
+class MetricTarget:
+    """A metric of the operator's configuration, and how much of it one member should carry."""
+
+    name: str
+    target_per_member: float
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """A minimum from ``ready_at`` until ``until``, which is on the next day unless it is after ``ready_at``.
+
+    It starts on the date ``on``, or without one on each of ``days``, 0 being Monday.
+    """
+
+    name: str
+    min_replicas: int
+    ready_at: time
+    until: time
+    zone: tzinfo = UTC
+    days: frozenset[int] = frozenset(range(7))
+    on: date | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Autoscale:
+    """How the number of members of a pool follows demand.
+
+    ``zone`` is the time zone in which ``learn_weeks`` compares times of day. ``is_fixed``: these rules stand for a
+    pool with ``replicas``, which only an override changes. ``off_hours`` are the schedules with ``running``: their
+    ``min_replicas`` is the highest count, and their ``ready_at`` the start.
+    """
+
+    min_replicas: int
+    max_replicas: int
+    metrics: tuple[MetricTarget, ...] = ()
+    schedules: tuple[Schedule, ...] = ()
+    stabilization: timedelta = timedelta(minutes=15)
+    fallback_replicas: int | None = None
+    learn_weeks: int = 0
+    algorithm: Algorithm = Algorithm.LOOK_AHEAD
+    warm_members: int = 0
+    zone: tzinfo = UTC
+    is_fixed: bool = False
+    off_hours: tuple[Schedule, ...] = ()
+
+    @classmethod
+    def fixed(cls, replicas: int) -> Autoscale:
+        """Return the rules of a pool with a fixed number of replicas."""
+        return cls(replicas, replicas, is_fixed=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -437,7 +556,7 @@ class Fleet:
     @property
     def name_patterns(self) -> tuple[tuple[str, str], ...]:
         """The kinds and patterns of the names that no other fleet of its resource group may have."""
-        return names.patterns(self.name, self.naming)
+        return patterns(self.name, self.naming)
 
     @property
     def grows_after_zone_loss(self) -> bool:

@@ -18,7 +18,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
 from controller.engine.metric_sources.member_names import by_member
 from controller.spec.compile import compile_specs
-from controller.spec.naming_values import Naming
+from controller.spec.values import Naming
 from providers import operations
 from providers.base import OrphanKind
 from tests.companions.companion_fleet import BACKUP, CompanionFleet

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.spec.error_codes import Code
-from controller.spec.naming_values import FLEET, SERIAL, SLOT, Naming
 from controller.spec.rules.view import SPEC, Finding, pools_of
+from controller.spec.values import FLEET, SERIAL, SLOT, Naming
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
