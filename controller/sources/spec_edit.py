@@ -6,7 +6,7 @@ import difflib
 import os
 import shutil
 import stat
-import uuid
+import tempfile
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -21,7 +21,7 @@ from controller.spec.yaml.secrets import MASK, SpecLines
 from controller.spec.yaml.source import SourceFile
 from controller.spec.yaml.text import MAX_BYTES, split_lines
 from providers.encodings import decode_text, read_limited
-from providers.private_files import FILE_MODE, Sync, lock_file, replace_file
+from providers.private_files import Sync, lock_file, replace_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -154,8 +154,10 @@ def write_edit(edit: SpecEdit) -> None:
 
 
 def _replace(real: Path, edit: SpecEdit) -> None:
-    def create(temporary: Path, flags: int) -> int:
-        descriptor = os.open(temporary, flags | os.O_CREAT | os.O_EXCL, FILE_MODE)
+    # Sources ignore names that start with a dot.
+    descriptor, name = tempfile.mkstemp(prefix=".evenkeel-", suffix=".tmp", dir=real.parent)
+
+    def opened(temporary: Path, _flags: int) -> int:
         try:
             _copy_permissions(real, temporary)
         except OSError:
@@ -172,10 +174,9 @@ def _replace(real: Path, edit: SpecEdit) -> None:
     replace_file(
         real,
         edit.after,
-        # Sources ignore names that start with a dot.
-        temporary=real.with_name(f".evenkeel-{uuid.uuid4().hex}.tmp"),
+        temporary=Path(name),
         sync=Sync.CONTENT,
-        opener=create,
+        opener=opened,
         check=check_unchanged,
         clean_up=True,
     )
