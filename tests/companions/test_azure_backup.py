@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.guard import companions
+from controller.core import guard
 from controller.core.model.companions import CompanionPlan, CompanionStep
 from providers.base import TagChange
 from providers.companions import BackupItem, Protect, Protection, StopProtection
@@ -215,4 +215,6 @@ def test_guard_rejects_wrong_steps(change: Any) -> None:
     """B5: The guard rejects a stop for a VM that stays, another policy than that of the spec, and a VM of others."""
     fleet = CompanionFleet(backup=BACKUP, replicas=1)
     plan = replace(fleet.plan, companions=CompanionPlan((CompanionStep(change, "", ""),)))
-    assert companions.violations(fleet.fleet, fleet.last.observed, plan)
+    observed = fleet.last.observed
+    (violation,) = guard.check(fleet.fleet, observed, plan, observed.observed_at)
+    assert violation.endswith(f"for {change.instance}, which the spec does not allow")

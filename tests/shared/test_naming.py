@@ -12,6 +12,7 @@ from controller.core.acceptance.acceptance import FreezeReason
 from controller.core.cleanup import orphans
 from controller.core.companions.backup import without_member
 from controller.core.guard import cleanup
+from controller.core.guard_proposal import Proposal
 from controller.core.lifecycle import unlisted
 from controller.core.model import tags
 from controller.core.model.observed import Memory
@@ -186,8 +187,10 @@ def test_orphans() -> None:
     seen = left.observed_with(left.a_disk())
     made = left.planned(seen, fleet)
     assert left.steps_of(made) == [f"delete {left.a_disk().name}"]
-    assert not list(cleanup.check(fleet, seen, made, NOW))
-    assert list(cleanup.check(replace(fleet, name="web", naming=Naming("db")), seen, made, NOW))
+    assert not list(cleanup.check(Proposal(fleet, seen, made, NOW)))
+    assert list(
+        cleanup.check(Proposal(replace(fleet, name="web", naming=Naming("db")), seen, made, NOW))
+    )
     recorded = {**seen.scale_set.tags, tags.NAMING: "db-{serial}"}
     other = replace(seen, scale_set=replace(seen.scale_set, tags=recorded))
-    assert list(cleanup.check(fleet, other, made, NOW))
+    assert list(cleanup.check(Proposal(fleet, other, made, NOW)))

@@ -1,7 +1,9 @@
 """Checks a finished plan against the safety rules before any of it is carried out.
 
-One broken rule stops the whole plan. The rules are written again here and use the observation alone: except for
-the reading of locks and tags no code is shared with the planner, so that one mistake cannot get past both.
+One broken rule stops the whole plan. ``RULES``, at the end of this module, lists them.
+
+The rules are written again here and use only the observation and the answers of hooks: except for the reading of locks
+and tags no code is shared with the planner, so that one mistake cannot get past both.
 """
 
 from __future__ import annotations
@@ -20,10 +22,13 @@ from controller.core.guard import (
     stateful,
     warm_pool,
 )
+from controller.core.guard import companions as guard_companions
 from controller.core.guard import quarantine as guard_quarantine
 from controller.core.guard import workers as guard_workers
 from controller.core.guard import zone_loss as guard_zone_loss
+from controller.core.guard_proposal import Proposal
 from controller.core.model.existing_set import as_it_exists
+from controller.core.model.observed import Memory
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import OpenSerials, read_open_serials, serial_of
 from controller.core.model.steps import DeleteSet
@@ -34,7 +39,7 @@ from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import PowerState, ProvisioningState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -43,57 +48,31 @@ if TYPE_CHECKING:
     from providers.base import Instance
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> tuple[str, ...]:
-    """Describe each safety rule that the plan breaks. Empty if the plan may be carried out."""
+def check(
+    fleet: Fleet, observed: Observed, plan: Plan, now: datetime, memory: Memory | None = None
+) -> tuple[str, ...]:
+    """Describe each safety rule that the plan breaks. Empty if the plan may be carried out.
+
+    ``memory`` has the answers of hooks. Without it, no hook has confirmed anything.
+    """
     fleet = with_counts(as_it_exists(fleet, observed.scale_set), observed)
-    serials = read_open_serials(fleet, observed)
-    others, for_others = guard_quarantine.for_members(fleet, observed, plan)
-    members, for_members = warm_pool.for_members(fleet, others, for_others)
-    victims = dict.fromkeys((*plan.victims, *for_members.victims))
-    return (
-        *_victims(fleet, observed, victims, serials, now),
-        *_deletions(observed, plan),
-        *_unknown_power_states(observed, plan),
-        *_names(observed, plan, serials),
-        *_places(fleet, plan),
-        *autoscale.check(fleet, observed, plan),
-        *numbers.check(fleet, members, for_members, now),
-        *warm_pool.check(fleet, others, for_others, now),
-        *guard_quarantine.check(fleet, observed, plan, now),
-        *guard_quarantine.check_scale_in(observed, for_members),
-        *_fleet_deletion(fleet, observed, plan, now),
-        *_suspensions(fleet, plan, now),
-        *_extensions(fleet, observed, plan),
-        *disruption.check(fleet, members, for_members),
-        *(guard_workers.deleted_disks(fleet, observed, plan) if plan.deletes else ()),
-        *_lost_jobs(fleet, members, for_members, now),
-        *guard_zone_loss.check(fleet, members, for_members),
-        *quorum.check(fleet, observed, plan),
-        *stateful.check(fleet, observed, plan),
-        *migration.check(fleet, observed, plan),
-        *cleanup.check(fleet, observed, plan, now),
-    )
+    proposal = Proposal(fleet, observed, plan, now, memory or Memory())
+    return tuple(violation for rule in RULES for violation in rule(proposal))
 
 
-def _lost_jobs(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
-    if fleet.scale_in.idle_metric:
-        marks = disruption.read_marks(observed)
-        yield from guard_workers.lost_jobs(fleet, observed, plan, marks, now)
-
-
-def _victims(
-    fleet: Fleet, observed: Observed, names: Iterable[str], serials: OpenSerials, now: datetime
-) -> Iterator[str]:
+def _victims(proposal: Proposal) -> Iterator[str]:
     """Each VM to be deleted was observed, belongs to the fleet, is not protected, and is surely created."""
+    fleet, observed = proposal.fleet, proposal.observed
+    serials = read_open_serials(fleet, observed)
     by_name = {member.name: member for member in observed.members}
-    for name in names:
+    for name in dict.fromkeys((*proposal.plan.victims, *proposal.for_members.plan.victims)):
         member = by_name.get(name)
         if member is None:
             yield f"{name} would be deleted but was not observed"
         elif not member.owned:
             yield f"{name} would be deleted but is not managed by this fleet"
         else:
-            yield from _protection(fleet, observed, member, now)
+            yield from _protection(fleet, observed, member, proposal.now)
             if _may_still_be_created(name, serials):
                 yield f"{name} would be deleted while its creation may still be in progress"
 
@@ -128,8 +107,9 @@ def _is_locked(observed: Observed, resources: Sequence[str]) -> bool:
     return any(one.startswith(scope) or scope.startswith(one) for scope in scopes for one in ids)
 
 
-def _deletions(observed: Observed, plan: Plan) -> Iterator[str]:
+def _deletions(proposal: Proposal) -> Iterator[str]:
     """VMs are deleted only if the locks are known, by name, and once."""
+    observed, plan = proposal.observed, proposal.plan
     if plan.victims and observed.locks is None:
         yield "VMs would be deleted although the locks could not be read"
     for name, times in Counter(plan.victims).items():
@@ -140,20 +120,23 @@ def _deletions(observed: Observed, plan: Plan) -> Iterator[str]:
         yield "a deletion has no VM names"
 
 
-def _unknown_power_states(observed: Observed, plan: Plan) -> Iterator[str]:
+def _unknown_power_states(proposal: Proposal) -> Iterator[str]:
     """A missing power state does not count as "never started" where Azure shows none for running VMs either."""
-    inferred = {one.instance for step in plan.deletes if step.inferred for one in step.victims}
-    places_without_power = {
-        _place(one.instance)
-        for one in observed.owned
-        if one.instance.provisioning_state is ProvisioningState.SUCCEEDED
-        and one.instance.power_state is PowerState.UNKNOWN
+    observed, plan = proposal.observed, proposal.plan
+    inferred = {
+        victim.instance for step in plan.deletes if step.inferred for victim in step.victims
     }
-    for one in observed.owned:
-        is_doubtful = _place(one.instance) in places_without_power and _may_run(one.instance)
-        if one.name in inferred and is_doubtful:
+    places_without_power = {
+        _place(member.instance)
+        for member in observed.owned
+        if member.instance.provisioning_state is ProvisioningState.SUCCEEDED
+        and member.instance.power_state is PowerState.UNKNOWN
+    }
+    for member in observed.owned:
+        is_doubtful = _place(member.instance) in places_without_power and _may_run(member.instance)
+        if member.name in inferred and is_doubtful:
             yield (
-                f"{one.name} would be deleted as never started, but provisioned VMs in the same place "
+                f"{member.name} would be deleted as never started, but provisioned VMs in the same place "
                 "show no power state either"
             )
 
@@ -171,8 +154,10 @@ def _place(found: Instance) -> tuple[str | None, int | None]:
     return found.zone, found.fault_domain if found.zone is None else None
 
 
-def _names(observed: Observed, plan: Plan, serials: OpenSerials) -> Iterator[str]:
+def _names(proposal: Proposal) -> Iterator[str]:
     """The name of each new VM is unused, and its serial number is open or reserved by this plan."""
+    observed, plan = proposal.observed, proposal.plan
+    serials = read_open_serials(proposal.fleet, observed)
     known = {member.name.lower() for member in observed.members}
     for name, times in Counter(create.instance.lower() for create in plan.creates).items():
         if times > 1:
@@ -185,10 +170,10 @@ def _names(observed: Observed, plan: Plan, serials: OpenSerials) -> Iterator[str
             yield f"{create.instance} would be created but its serial number is not reserved"
 
 
-def _places(fleet: Fleet, plan: Plan) -> Iterator[str]:
+def _places(proposal: Proposal) -> Iterator[str]:
     """Each new VM is created in a zone or fault domain that the spec allows."""
-    where = fleet.placement
-    for create in plan.creates:
+    where = proposal.fleet.placement
+    for create in proposal.plan.creates:
         place = create.zone if where.zones else str(create.fault_domain)
         kind = "zone" if where.zones else "fault domain"
         if where.zones and create.zone not in where.zones:
@@ -197,8 +182,9 @@ def _places(fleet: Fleet, plan: Plan) -> Iterator[str]:
             yield f"{create.instance} would be created in {kind} {place}, which the spec excludes"
 
 
-def _fleet_deletion(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def _fleet_deletion(proposal: Proposal) -> Iterator[str]:
     """A fleet and its scale set are deleted only if the spec asks for it and nothing forbids it."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     deletes_set = any(isinstance(step, DeleteSet) for step in plan.steps)
     deletes_members = any(step.reason is Reason.TOMBSTONE for step in plan.deletes)
     if fleet.absent and plan.creates:
@@ -206,7 +192,7 @@ def _fleet_deletion(fleet: Fleet, observed: Observed, plan: Plan, now: datetime)
     if deletes_set:
         yield from _set_deletion(fleet, observed)
     if deletes_set or deletes_members:
-        yield from _deletion_request(fleet, observed, now)
+        yield from _deletion_request(fleet, observed, proposal.now)
 
 
 def _set_deletion(fleet: Fleet, observed: Observed) -> Iterator[str]:
@@ -234,9 +220,10 @@ def _deletion_request(fleet: Fleet, observed: Observed, now: datetime) -> Iterat
         yield f"the fleet would be deleted but has been marked for deletion only since {mark.since}"
 
 
-def _suspensions(fleet: Fleet, plan: Plan, now: datetime) -> Iterator[str]:
+def _suspensions(proposal: Proposal) -> Iterator[str]:
     """Suspended processes do nothing."""
-    suspended = {one.process for one in fleet.suspensions if one.until > now}
+    fleet, plan, now = proposal.fleet, proposal.plan, proposal.now
+    suspended = {suspension.process for suspension in fleet.suspensions if suspension.until > now}
     if Process.CREATE in suspended and plan.creates:
         yield "VMs would be created while creations are suspended"
     deletes = plan.victims or any(isinstance(step, DeleteSet) for step in plan.steps)
@@ -244,8 +231,9 @@ def _suspensions(fleet: Fleet, plan: Plan, now: datetime) -> Iterator[str]:
         yield "VMs or the scale set would be deleted while deletions are suspended"
 
 
-def _extensions(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def _extensions(proposal: Proposal) -> Iterator[str]:
     """An extension is in the spec, and is installed on a VM of the fleet that stays and does not have it."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     by_name = {member.name: member for member in observed.managed}
     in_spec = _extensions_in_spec(fleet, observed)
     victims = set(plan.victims)
@@ -289,3 +277,31 @@ def _extensions_in_spec(fleet: Fleet, observed: Observed) -> set[str]:
         for row in listed
     ]
     return {str(row.get("name")) for row in rows if isinstance(row, dict)}
+
+
+RULES: tuple[Callable[[Proposal], Iterator[str]], ...] = (
+    _victims,
+    _deletions,
+    _unknown_power_states,
+    _names,
+    _places,
+    autoscale.check,
+    numbers.check,
+    warm_pool.check,
+    guard_quarantine.check,
+    guard_quarantine.check_scale_in,
+    _fleet_deletion,
+    _suspensions,
+    _extensions,
+    disruption.check,
+    guard_workers.deleted_disks,
+    guard_workers.lost_jobs,
+    guard_zone_loss.check,
+    quorum.check,
+    stateful.check,
+    migration.check,
+    cleanup.check,
+    quorum.check_confirmed,
+    guard_companions.violations,
+)
+"""Each rule yields a sentence for each violation. All rules run, and users see the sentences in this order."""

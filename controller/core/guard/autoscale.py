@@ -14,15 +14,16 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.observed import Observed
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
 
 _TAG = "evenkeel-replicas"
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """VMs are created and deleted only for a count that is within its limits and recorded. A frozen fleet only grows."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     if fleet.is_frozen:
         yield from _frozen(fleet, plan)
     if fleet.absent or not (plan.creates or plan.deletes or plan.operations):

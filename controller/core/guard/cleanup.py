@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import datetime
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan, Sweep
     from controller.spec.values import Fleet
@@ -22,8 +23,9 @@ _DELETION_DELAY_SECONDS = 30 * 60
 _MIN_AGE_DIFFERENCE_SECONDS = 60
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """Describe each rule about orphaned resources that the plan breaks."""
+    fleet, observed, plan, now = proposal.fleet, proposal.observed, proposal.plan, proposal.now
     if not plan.sweeps:
         return
     if observed.locks is None or fleet.suspended or fleet.absent:
@@ -31,7 +33,7 @@ def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterat
             "orphaned resources would be changed although the fleet is suspended or Absent, "
             "or the locks could not be read"
         )
-    suspended = {one.process for one in fleet.suspensions if one.until > now}
+    suspended = {suspension.process for suspension in fleet.suspensions if suspension.until > now}
     deletes = any(not step.marks for step in plan.sweeps)
     if Process.SWEEP in suspended or (deletes and Process.DELETE in suspended):
         yield "orphaned resources would be changed while that is suspended"

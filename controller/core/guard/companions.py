@@ -7,19 +7,21 @@ from typing import TYPE_CHECKING
 from providers.companions import Associate, Dissociate, Protect
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
     from providers.companions import CompanionChange
 
 
-def violations(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[str, ...]:
-    """Return a sentence for each step that concerns a VM of others, or does what the spec does not ask for."""
-    return tuple(
-        f"the plan changes {step.change.resource} for {step.change.instance}, which the spec does not allow"
-        for step in plan.companions.steps
-        if fleet.suspended or not _is_allowed(fleet, observed, plan, step.change)
-    )
+def violations(proposal: Proposal) -> Iterator[str]:
+    """Each step concerns a VM of the fleet, and does what the spec asks for."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
+    for change in (step.change for step in plan.companions.steps):
+        if fleet.suspended or not _is_allowed(fleet, observed, plan, change):
+            yield f"the plan changes {change.resource} for {change.instance}, which the spec does not allow"
 
 
 def _is_allowed(fleet: Fleet, observed: Observed, plan: Plan, change: CompanionChange) -> bool:

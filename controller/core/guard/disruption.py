@@ -15,6 +15,7 @@ from providers.base import PowerState
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -30,8 +31,10 @@ _REPLACEMENT = re.compile(r"[aufdepsn](?!/)")
 _WITH_SUBSTITUTE = re.compile(r"[aufdepsn](?!/)|[om]/")
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """A VM is replaced, drained or restarted only if the scale set already named it for that when it was observed."""
+    members = proposal.for_members
+    fleet, observed, plan = members.fleet, members.observed, members.plan
     marks = read_marks(observed)
     for name in sorted(replaced_names(plan)):
         if not _REPLACEMENT.match(marks.get(name, "")):

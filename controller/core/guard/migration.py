@@ -16,6 +16,7 @@ from providers.migration import OldVmAction
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.disruptions import Migrate
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
@@ -27,13 +28,14 @@ _TAG = "evenkeel-migration"
 _OUT = frozenset({OldVmAction.DEALLOCATE, OldVmAction.STOP_TRAFFIC})
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """Old VMs are changed only with consent, a mark and no protection, and old and new VMs together stay above the floor."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     migration, old = fleet.migration, observed.old_set
     if migration is None or old is None or fleet.absent:
         yield from (
-            f"{one.instance} would be changed, but no old set was observed"
-            for one in plan.migrations
+            f"{step.instance} would be changed, but no old set was observed"
+            for step in plan.migrations
         )
     if migration is None or fleet.absent:
         return
@@ -45,11 +47,11 @@ def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
         rf"{_digest(migration.source)}/([0-9]+)/([0-9]+)/[^+]*(?:\+([0-9]+))?",
         entries[0] if entries else "",
     )
-    marked = {one.partition("@")[0] for one in entries[1:]} if head else set()
+    marked = {entry.partition("@")[0] for entry in entries[1:]} if head else set()
     for step in plan.migrations if old else ():
         what = f"{step.instance} of the old set would be changed ({step.action})"
         yield from (f"{what}, {why}" for why in _objections(fleet, observed, step, marked))
-    replicas = sum(one.replicas + one.withheld for one in fleet.pools)
+    replicas = sum(pool.replicas + pool.withheld for pool in fleet.pools)
     begun = (int(head[1]), int(head[2]), int(head[3] or replicas)) if head else (0, 0, replicas)
     yield from _floor(fleet, migration, observed, plan, begun)
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from datetime import datetime
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -28,8 +29,10 @@ _NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
 _OF_EDITS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """Describe each rule about numbers that the plan breaks."""
+    members = proposal.for_members
+    fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
     yield from _deletion_limits(fleet, observed, plan, now)
     yield from _removed_pools(fleet, observed, plan)
     yield from _availability(fleet, observed, plan, now)

@@ -10,8 +10,8 @@ from controller.core.model.reasons import Reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from datetime import datetime
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -30,28 +30,31 @@ def for_members(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[Observed,
     return replace(observed, members=members), replace(plan, steps=steps)
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """A VM in quarantine is deleted only when its time is over, or with its fleet. No other VM is deleted for that reason."""
+    fleet, observed, plan, now = proposal.fleet, proposal.observed, proposal.plan, proposal.now
     ends = _ends(observed) if plan.deletes and not fleet.absent else {}
     for step in plan.deletes:
-        for name in (one.instance for one in step.victims):
+        for name in (victim.instance for victim in step.victims):
             if name in ends and ends[name] * 60 > now.timestamp():
                 yield f"{name} would be deleted before its quarantine has ended"
             elif name not in ends and step.reason is Reason.QUARANTINE:
                 yield f"{name} would be deleted after a quarantine, but the scale set records none"
 
 
-def check_scale_in(observed: Observed, plan: Plan) -> Iterator[str]:
+def check_scale_in(proposal: Proposal) -> Iterator[str]:
     """Neither a scale-in nor the removal of a pool takes a VM that is in quarantine, or is being drained for it."""
+    observed, plan = proposal.observed, proposal.for_members.plan
     taken = {
-        one.instance: _REMOVALS[step.reason]
+        victim.instance: _REMOVALS[step.reason]
         for step in plan.deletes
         if step.reason in _REMOVALS
-        for one in step.victims
+        for victim in step.victims
     }
     listed = _ends(observed, "@?") if taken else {}
-    for name in (one for one in taken if one in listed):
-        yield f"{name} would be removed {taken[name]} although its quarantine was requested"
+    for name, how in taken.items():
+        if name in listed:
+            yield f"{name} would be removed {how} although its quarantine was requested"
 
 
 def _ends(observed: Observed, signs: str = "@") -> dict[str, int]:

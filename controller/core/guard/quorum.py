@@ -5,34 +5,41 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
+from controller.core.model.hooks import HookPhase
 from controller.core.model.reasons import Reason
 from controller.spec.values import Action
 from providers.base import Health, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from datetime import datetime
 
-    from controller.core.model.observed import Member, Observed
+    from controller.core.guard_proposal import Proposal
+    from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.steps import Plan
-    from controller.spec.values import Fleet
 
 _TAGS = ("evenkeel-admitted", *(f"evenkeel-admitted-{part}" for part in (2, 3, 4)))
 _WITHOUT_VOTE = frozenset({Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED})
 _CHANGING = frozenset({ProvisioningState.CREATING, ProvisioningState.DELETING})
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """One voter is replaced or restarted at a time, and a majority of admitted voters runs without those that are taken."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     if not fleet.admit_hook or not fleet.replicas:
         return
     restarted = {
-        one.instance for one in plan.operations if one.action not in {Action.UPDATE, Action.START}
+        step.instance
+        for step in plan.operations
+        if step.action not in {Action.UPDATE, Action.START}
     }
     deletes = (step for step in plan.deletes if step.reason not in _WITHOUT_VOTE)
-    taken = restarted | {one.instance for step in deletes for one in step.victims}
-    running = [one for one in observed.owned if _runs(one)]
-    voters = _admitted(observed) & {one.name for one in running}
-    may_vote = voters | {one.name for one in running if one.instance.health is not Health.UNHEALTHY}
+    taken = restarted | {victim.instance for step in deletes for victim in step.victims}
+    running = [member for member in observed.owned if _runs(member)]
+    voters = _admitted(observed) & {member.name for member in running}
+    may_vote = voters | {
+        member.name for member in running if member.instance.health is not Health.UNHEALTHY
+    }
     left, needed = len(voters - taken), fleet.replicas // 2 + 1
     if taken & may_vote and left < needed:
         yield f"only {left} admitted voters would be left; a majority is {needed}"
@@ -42,9 +49,33 @@ def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
     begun = sorted(name for name in changed if "@" not in marks.get(name, ""))
     if len(begun) > 1:
         yield f"the voters {' and '.join(begun)} would be changed at the same time"
-    for one in observed.owned if begun else ():
-        if one.instance.provisioning_state is ProvisioningState.DELETING:
-            yield f"the voter {begun[0]} would be changed while {one.name} is being deleted"
+    for member in observed.owned if begun else ():
+        if member.instance.provisioning_state is ProvisioningState.DELETING:
+            yield f"the voter {begun[0]} would be changed while {member.name} is being deleted"
+
+
+def check_confirmed(proposal: Proposal) -> Iterator[str]:
+    """A voter is taken out of service only if the hook has answered in this pass. The tag alone may be outdated."""
+    yield from unconfirmed(proposal.plan, proposal.memory, proposal.now)
+
+
+def unconfirmed(plan: Plan, memory: Memory, now: datetime) -> tuple[str, ...]:
+    """Return why a plan must not be carried out: it changes a voter, and no hook was called in the pass at ``now``."""
+    calls = [call for call in plan.hook_calls if call.phase is HookPhase.ADMIT]
+    answered = {
+        (answer.call.hook, answer.call.id)
+        for answer in memory.hook_answers
+        if answer.call.phase is HookPhase.ADMIT and answer.observed_at == now
+    }
+    is_confirmed = any((call.hook, call.id) in answered for call in calls)
+    changes_voter = plan.deletes or plan.operations or any(step.stops for step in plan.traffic)
+    if not calls or is_confirmed or not changes_voter:
+        return ()
+    words = (
+        f"a voter would be changed, but hook {calls[0].hook} has not confirmed the others in this pass; "
+        "run `evenkeel reconcile` without a saved plan"
+    )
+    return (words,)
 
 
 def _runs(member: Member) -> bool:

@@ -11,8 +11,9 @@ from controller.core.model.reasons import Reason
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Member, Observed
-    from controller.core.model.steps import Create, Plan
+    from controller.core.model.steps import Create
     from controller.spec.values import Fleet
 
 _TAG = "evenkeel-slot"
@@ -20,8 +21,9 @@ _PART = re.compile(r"-slot(\d+)-(?:nic|lun\d+(?:-copy\d+)?)$", re.IGNORECASE)
 _DISK = re.compile(r"(.*/disks/.*-slot\d+-lun\d+)(?:-copy(\d+))?$", re.IGNORECASE)
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """A slot gets one VM, which attaches the latest disks that were read. No deletion takes them along."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     if fleet.identity is None:
         return
     for key, times in Counter(step.slot for step in plan.creates).items():
@@ -30,9 +32,9 @@ def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
     for step in plan.creates:
         yield from _slot(fleet, observed, step)
         yield from _attached(observed, step)
-    members = {one.name: one for one in observed.owned}
+    members = {member.name: member for member in observed.owned}
     for deletion in plan.deletes:
-        for member in filter(None, (members.get(one.instance) for one in deletion.victims)):
+        for member in filter(None, (members.get(victim.instance) for victim in deletion.victims)):
             for part in filter(_PART.search, member.instance.owned_resources):
                 kind = "disk" if _DISK.match(part) else "NIC"
                 yield f"{member.name} would be deleted together with a {kind} of its slot"

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from datetime import datetime
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -51,36 +52,33 @@ def for_members(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[Observed,
     return replace(observed, members=members), replace(plan, steps=tuple(steps))
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """Only listed VMs are created, started, deallocated or deleted for a warm pool, and no more than the spec wants."""
+    rest = proposal.without_quarantine
+    fleet, observed, plan, now = rest.fleet, rest.observed, rest.plan, rest.now
     steps = [step for step in plan.steps if step.reason is Reason.WARM_POOL]
     if not steps:
         return
-    (before, after), found = (
-        _entries(observed, plan),
-        {one.name: one for one in observed.members if _is_ours(one)},
-    )
+    before, after = _entries(observed, plan)
+    ours = {member.name: member for member in observed.members if _is_ours(member)}
     for step in steps:
         if isinstance(step, Delete):
-            names = (one.instance for one in step.victims)
-            yield from (
-                f"{name} would be deleted as a warm VM, but is not one"
-                for name in names
-                if name not in found
-                or _key(name) not in after
-                or found[name].instance.power_state not in _OFF
-            )
+            yield from _deletions(step, ours, after)
         elif isinstance(step, Create) and after.get(_key(step.instance)) != "n":
             yield f"{step.instance} would be created for the warm pool without being listed"
-        elif (
-            isinstance(step, Operate)
-            and (why := _objection(step, found.get(step.instance), before, after))
-        ) or (
-            isinstance(step, Operate)
-            and (why := _prohibition(fleet, step, found[step.instance], before, now))
-        ):
-            yield f"{step.instance} would get the request to {step.what}, but {why}"
+        elif isinstance(step, Operate):
+            why = _objection(step, ours.get(step.instance), before, after)
+            why = why or _prohibition(fleet, step, ours[step.instance], before, now)
+            if why:
+                yield f"{step.instance} would get the request to {step.what}, but {why}"
     yield from _numbers(fleet, observed, plan)
+
+
+def _deletions(step: Delete, ours: Mapping[str, Member], after: Mapping[str, str]) -> Iterator[str]:
+    for name in (victim.instance for victim in step.victims):
+        is_off = name in ours and ours[name].instance.power_state in _OFF
+        if not (is_off and _key(name) in after):
+            yield f"{name} would be deleted as a warm VM, but is not one"
 
 
 def _objection(
@@ -111,36 +109,43 @@ def _prohibition(
 
 
 def _numbers(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+    """No warm pool gets more VMs than the spec wants, no more are started than are desired, and all fit into the scale set."""
     before, after = _entries(observed, plan)
-    staying = [
-        one
-        for one in observed.members
-        if one.owned
-        and one.name not in plan.victims
-        and one.instance.provisioning_state not in _LEAVING
-    ]
-    created = Counter(one.pool for one in plan.creates if one.reason is Reason.WARM_POOL)
+    remaining = [member for member in observed.members if _remains(member, plan)]
+    created = Counter(step.pool for step in plan.creates if step.reason is Reason.WARM_POOL)
     requests = {
-        one.instance: one.action for one in plan.operations if one.reason is Reason.WARM_POOL
+        step.instance: step.action for step in plan.operations if step.reason is Reason.WARM_POOL
     }
     for pool in fleet.pools:
-        own = [one for one in staying if (one.pool or "") == pool.name]
-        actions = {requests.get(one.name) for one in own}
-        entries = [after.get(_key(one.name)) if _is_ours(one) else None for one in own]
-        warm = created[pool.name] + sum(one is not None and "+" not in one for one in entries)
-        if created[pool.name] and warm > (pool.autoscale.warm_members if pool.autoscale else 0):
+        members = [member for member in remaining if (member.pool or "") == pool.name]
+        warm = created[pool.name] + sum(_stays_warm(member, after) for member in members)
+        wanted_warm = pool.autoscale.warm_members if pool.autoscale else 0
+        if created[pool.name] and warm > wanted_warm:
             yield f"the warm pool would have {warm} VMs, which is more than the spec wants"
-        active = sum(
-            requests.get(one.name) is Action.START
-            or (_key(one.name) not in before and one.instance.power_state is PowerState.RUNNING)
-            for one in own
-        )
-        if Action.START in actions and active > pool.replicas:
+        started = {member.name for member in members if requests.get(member.name) is Action.START}
+        active = sum(member.name in started or _is_active(member, before) for member in members)
+        if started and active > pool.replicas:
             yield f"{active} VMs would run after warm ones are started; {pool.replicas} are desired"
-    if created and len(observed.members) + len(plan.creates) > (
-        600 if fleet.managed_image else 1000
-    ):
+    limit = 600 if fleet.managed_image else 1000
+    if created and len(observed.members) + len(plan.creates) > limit:
         yield "the warm pool would exceed Azure's limit for a scale set"
+
+
+def _remains(member: Member, plan: Plan) -> bool:
+    """Whether a VM of the fleet has not failed, and is not deleted."""
+    is_leaving = member.name in plan.victims or member.instance.provisioning_state in _LEAVING
+    return member.owned and not is_leaving
+
+
+def _stays_warm(member: Member, after: Mapping[str, str]) -> bool:
+    """Whether ``evenkeel-warm`` lists a VM after the plan, and not as being started."""
+    entry = after.get(_key(member.name))
+    return _is_ours(member) and entry is not None and "+" not in entry
+
+
+def _is_active(member: Member, before: Mapping[str, str]) -> bool:
+    """Whether a VM runs and is not in a warm pool."""
+    return _key(member.name) not in before and member.instance.power_state is PowerState.RUNNING
 
 
 def _entries(observed: Observed, plan: Plan) -> tuple[dict[str, str], dict[str, str]]:

@@ -6,6 +6,7 @@ import re
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.guard import disruption
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import NoticeType
@@ -13,12 +14,11 @@ from controller.spec.values import Action
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from datetime import datetime
+    from collections.abc import Iterator
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
-    from controller.spec.values import Fleet
 
 _KEPT = re.compile(r"(?:^| )([0-9]+)d?k")
 _DRAINED = re.compile(r"@([0-9a-z]{5})")
@@ -36,8 +36,11 @@ _VOLUNTARY = frozenset(
 )
 
 
-def deleted_disks(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def deleted_disks(proposal: Proposal) -> Iterator[str]:
     """With ``how: Deallocate``, and after it, a scale-in deletes only the VMs that ``scaleIn.remove`` names."""
+    fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
+    if not plan.deletes:
+        return
     found = observed.scale_set.tags if observed.scale_set else {}
     listed = " ".join(text for name, text in found.items() if name.startswith("evenkeel-warm"))
     kept, named = set(_KEPT.findall(listed)), {name.lower() for name in fleet.scale_in.remove}
@@ -49,10 +52,13 @@ def deleted_disks(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]
             yield f"{name} would be deleted, but its disks are to be kept"
 
 
-def lost_jobs(
-    fleet: Fleet, observed: Observed, plan: Plan, marks: Mapping[str, str], now: datetime
-) -> Iterator[str]:
+def lost_jobs(proposal: Proposal) -> Iterator[str]:
     """A running VM is scaled in, replaced or restarted only if it has been idle for the quiet time since its drain began."""
+    members = proposal.for_members
+    fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
+    if not fleet.scale_in.idle_metric:
+        return
+    marks = disruption.read_marks(observed)
     names = _removed(plan, Reason.SCALE_IN) | _disrupted(observed, plan)
     quiet, series = timedelta(seconds=fleet.scale_in.quiet_seconds), observed.jobs
     for member in observed.members:

@@ -11,6 +11,7 @@ from controller.core.model.reasons import Reason
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.guard_proposal import Proposal
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -18,14 +19,15 @@ if TYPE_CHECKING:
 _TAG = "evenkeel-substitute-for"
 
 
-def check(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
+def check(proposal: Proposal) -> Iterator[str]:
     """A substitute is created only if the spec asks for that, in another zone, and for a VM that may not serve and has none that works."""
+    fleet, observed, plan = proposal.fleet, proposal.for_members.observed, proposal.for_members.plan
     creates = [step for step in plan.creates if step.reason is Reason.ZONE_LOSS]
     if not creates:
         return
     members = _staying(observed)
     latest = {old: members[new] for new, old in sorted(_substitutes(members).items())}
-    covered = {old for old, one in latest.items() if not _is_down(one, observed)}
+    covered = {old for old, substitute in latest.items() if not _is_down(substitute, observed)}
     for step in creates:
         original = members.get(step.substitute_for)
         what = f"{step.instance} would be created as a substitute for {step.substitute_for}"

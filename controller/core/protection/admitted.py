@@ -16,14 +16,12 @@ from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.stateful.names import slot_key
 from providers.base import PowerState, ProvisioningState
+from providers.moved import forward
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.hooks import HookAnswer
-    from controller.core.model.observed import Member, Memory
-    from controller.core.model.steps import Plan
+    from controller.core.model.observed import Member
 
 
 def call_for(context: PlanningContext, member: Member) -> HookCall:
@@ -66,21 +64,6 @@ def counts(context: PlanningContext, member: Member) -> bool:
     return member.name in recorded(context) and is_asked(member) and not is_denied
 
 
-def unconfirmed(plan: Plan, memory: Memory, now: datetime) -> tuple[str, ...]:
-    """Return why a plan must not be carried out: it relies on the tag alone, because no hook was called in this pass."""
-    calls = [one for one in plan.hook_calls if one.phase is HookPhase.ADMIT]
-    answers = (hook_answers.last_answer(memory, one) for one in calls)
-    if not calls or any(hook_answers.is_current(one, now) for one in answers):
-        return ()
-    if not (plan.deletes or plan.operations or any(step.stops for step in plan.traffic)):
-        return ()
-    words = (
-        f"a voter would be changed, but hook {calls[0].hook} has not confirmed the others in this pass; "
-        "run `evenkeel reconcile` without a saved plan"
-    )
-    return (words,)
-
-
 def is_joining(context: PlanningContext, member: Member) -> bool:
     """Whether a new VM runs and may still be admitted in time."""
     created = member.instance.created_at
@@ -106,3 +89,7 @@ def new_tag_value(context: PlanningContext) -> str:
         if counts(context, one) or hook_answers.is_done(present_answer(context, one))
     )
     return " ".join(map(key_of, voters))
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context import failed_requests, memory_updates
 from controller.core.disruption import marks
 from controller.core.guard import migration
+from controller.core.guard_proposal import Proposal
 from controller.core.migration.old_vm import failure_kind, failure_subject
 from controller.core.model import tag_values
 from controller.core.model.observed import FailedRequest
@@ -232,12 +233,12 @@ async def change_old_vms(work: ExecutionContext, progress: Progress) -> Progress
 
 async def _objection(work: ExecutionContext) -> str:
     """Hooks may have taken minutes since the observation, and another process may have undone the drain."""
-    fleet, names = work.fleet, [one.name for one in work.observed.owned]
+    fleet, names = work.fleet, [member.name for member in work.observed.owned]
     seen = await observe_members(fleet, work.provider, work.clock, names=names)
     fresh = update_members(fleet.ref, work.observed, seen, names)
     fresh = replace(fresh, scale_set=seen.scale_set, old_set=None)
     fresh = await with_old_set(fleet, work.provider, work.clock, fresh)
-    return next(migration.check(fleet, fresh, work.plan), "")
+    return next(migration.check(Proposal(fleet, fresh, work.plan, fresh.observed_at)), "")
 
 
 async def _send_to_old(work: ExecutionContext, progress: Progress, step: Migrate) -> Progress:

@@ -25,10 +25,8 @@ from typing import TYPE_CHECKING
 from controller.core import guard
 from controller.core.companions import records as companion_records
 from controller.core.context import memory_updates
-from controller.core.guard import companions as companion_guard
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
-from controller.core.protection import admitted
 from controller.engine.execute.companions import CompanionWriter
 from controller.engine.execute.creation import create_members, prepare_slots
 from controller.engine.execute.deletion import batch_may_run, delete_members
@@ -76,9 +74,9 @@ class Execution:
 
 async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     """Execute the plan of ``work``. Raises no ``ProviderError``; each one is part of an outcome."""
-    violations = guard.check(work.fleet, work.observed, work.plan, work.observed.observed_at)
-    violations += admitted.unconfirmed(work.plan, memory, work.observed.observed_at)
-    violations += companion_guard.violations(work.fleet, work.observed, work.plan)
+    violations = guard.check(
+        work.fleet, work.observed, work.plan, work.observed.observed_at, memory
+    )
     if violations:
         return Execution((), memory, violations)
     batch = work.fleet.deletion is DeletionMode.BATCH
