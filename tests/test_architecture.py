@@ -83,7 +83,7 @@ OUTSIDE = {
     "pytest": ("controller.cli.pytest_plugin",),
     "rich": ("controller.cli.output.live_view", "controller.cli.output.columns"),
     "structlog": ("controller.engine.daemon.pass_log",),
-    "tenacity": ("controller.engine.observe.fleet",),
+    "tenacity": ("controller.engine.observe.retries",),
     "tzdata": (),
     "watchfiles": ("controller.sources",),
     "yaml": ("controller.spec", "controller.formats", "providers.simulated"),

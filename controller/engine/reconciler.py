@@ -28,24 +28,14 @@ from controller.core.status.problems import with_problems
 from controller.engine.execute.outcome import ExecutionContext
 from controller.engine.execute.steps import execute
 from controller.engine.hooks.waiting import releasing
-from controller.engine.observe.autoscale import count_pools, seconds_to_next_change, with_jobs
-from controller.engine.observe.companions import read_companions
+from controller.engine.observe.autoscale import seconds_to_next_change
 from controller.engine.observe.cost import CostKeeper
 from controller.engine.observe.early_warnings import find_warnings
-from controller.engine.observe.fleet import (
-    observe_each_member,
-    observe_fleet,
-    with_network,
-    with_retries,
-)
-from controller.engine.observe.gone_vms import read_gone
-from controller.engine.observe.image_versions import read_image_versions
+from controller.engine.observe.fleet import observe, observe_each_member
 from controller.engine.observe.other_fleets import OtherFleets, fleets_of_command
 from controller.engine.observe.protected_members import without_protected
-from controller.engine.observe.quota_ahead import with_forecast
-from controller.engine.observe.stateful import read_slots
-from controller.engine.observe.surroundings import check_images, read_backend_pools
-from controller.engine.observe.templates import load_templates, save_templates
+from controller.engine.observe.templates import save_templates
+from controller.engine.pass_context import PassContext
 from controller.engine.pass_report import Incident, PassReport
 from controller.engine.services import NO_SERVICES, Services
 from providers.errors import ProviderError, Throttled
@@ -57,7 +47,6 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.engine.execute.outcome import Outcome
     from controller.engine.middleware.earlier_reads import EarlierReads
-    from controller.engine.observe.fleet import FleetObservation
     from controller.engine.observe.lookups import Lookups
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
@@ -265,21 +254,11 @@ async def _plan(
     others: OtherFleets | None,
     services: Services,
 ) -> PassReport:
-    try:
-        observation = await observe_fleet(fleet, provider, clock, memory=initial.memory)
-    except ProviderError:
-        if others is not None:
-            others.add_failure(fleet)
-        raise
-    observed, memory = await _with_records(fleet, provider, observation, services)
-    counted = count_pools(
-        fleet, with_jobs(fleet, observed, services.samples), memory, services.samples
+    observation = await observe(
+        PassContext(provider, clock, services, others), fleet, initial.memory
     )
-    observed = await with_network(fleet, provider, clock, observed, counted.observed)
-    fleet, initial = with_counts(fleet, observed), replace(initial, decisions=counted.decisions)
-    observed, memory = await check_images(fleet, provider, observed, counted.memory)
-    observed = await _with_versions_and_waves(fleet, provider, observed, others, services)
-    observed, memory = await _with_surroundings(fleet, provider, clock, observed, memory, others)
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
+    initial = replace(initial, decisions=observation.decisions)
     # The plan is made for the time of the observation, so that a saved observation gives the same plan.
     known = others or fleets_of_command((), provider, clock)
     observed, planned = await _within_costs(fleet, observed, memory, known, services)
@@ -293,39 +272,6 @@ async def _plan(
     return report
 
 
-async def _with_records(
-    fleet: Fleet, provider: Provider, observation: FleetObservation, services: Services
-) -> tuple[Observed, Memory]:
-    """Add earlier templates, eviction notices, and the VMs that no longer exist."""
-    observed, memory = await load_templates(
-        fleet, services.templates, observation.observed, observation.memory
-    )
-    if services.notices and (notices := services.notices(fleet)):
-        observed = replace(observed, notices=notices)
-    if fleet.gone_hooks:
-        observed, memory = await read_gone(fleet, provider, observed, memory)
-    return observed, memory
-
-
-async def _with_surroundings(
-    fleet: Fleet,
-    provider: Provider,
-    clock: Clock,
-    observed: Observed,
-    memory: Memory,
-    others: OtherFleets | None,
-) -> tuple[Observed, Memory]:
-    """Add backend pools, companions, the forecast of the quota, and the resources of slots."""
-    observed = await read_backend_pools(fleet, provider, observed)
-    memory = await read_companions(fleet, provider, observed, memory)
-    memory = await with_forecast(
-        fleet, provider, observed, memory, others.observations if others else None
-    )
-    if fleet.identity:
-        observed = await with_retries(partial(read_slots, fleet, provider, observed), clock)
-    return observed, memory
-
-
 async def _within_costs(
     fleet: Fleet, observed: Observed, memory: Memory, others: OtherFleets, services: Services
 ) -> tuple[Observed, Plan]:
@@ -336,20 +282,6 @@ async def _within_costs(
     if keeper and keeper.applies_to(fleet):
         return await keeper.plan(fleet, observed, memory, services.prices, others)
     return observed, plan(fleet, observed, memory, observed.observed_at)
-
-
-async def _with_versions_and_waves(
-    fleet: Fleet,
-    provider: Provider,
-    observed: Observed,
-    others: OtherFleets | None,
-    services: Services,
-) -> Observed:
-    if fleet.update.image:
-        observed = await read_image_versions(fleet, provider, observed, services.image_versions)
-    if services.waves is None:
-        return observed
-    return await services.waves.add_to(fleet, observed, others.fleets if others else tuple)
 
 
 def _depends_on_count(planned: Plan) -> bool:

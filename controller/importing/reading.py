@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 from controller.core.model.availability import LEAVING, Phase, classify, is_being_stopped
 from controller.core.model.phrases import counted, some
 from controller.core.protection.locks import read_only_lock
-from controller.engine.observe.fleet import with_retries
+from controller.engine.observe.retries import read_with_retries
 from controller.importing.fleet_spec import check_suitable
 from controller.importing.inventory import (
     AUTOSCALE,
@@ -82,7 +82,7 @@ class Reader:
                 f"check both names, and that the subscription is {wanted.subscription}",
             )
         check_suitable(scale_set, ref.name)
-        snapshot = await with_retries(lambda: self._members(ref), self.clock)
+        snapshot = await read_with_retries(lambda: self._members(ref), self.clock)
         if check_capacity:
             _check_capacity(scale_set, snapshot)
         ids = sorted(ref.instance_id(one.name) for one in snapshot.instances)
@@ -170,10 +170,12 @@ class Reader:
     async def _read(
         self, ids: Sequence[str], query: Mapping[str, str] | None = None
     ) -> Sequence[Document | None]:
-        return await with_retries(lambda: self.provider.resources(ids, query or {}), self.clock)
+        return await read_with_retries(
+            lambda: self.provider.resources(ids, query or {}), self.clock
+        )
 
     async def _list(self, path: str) -> Sequence[Document]:
-        return await with_retries(lambda: self.provider.resource_list(path), self.clock)
+        return await read_with_retries(lambda: self.provider.resource_list(path), self.clock)
 
 
 def _check_capacity(scale_set: Resource, snapshot: ScaleSetSnapshot) -> None:

@@ -22,7 +22,7 @@ from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout.versions import known_templates
 from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb, accepted, not_sent, refused
 from controller.engine.execute.scale_set_writes import has_counts, write_settled
-from controller.engine.observe.fleet import observe_members, with_old_set
+from controller.engine.observe.fleet import observe_members, read_old_set
 from controller.spec.values import Action
 from providers.base import TagChange, TrafficChange
 from providers.errors import (
@@ -237,7 +237,7 @@ async def _objection(work: ExecutionContext) -> str:
     seen = await observe_members(fleet, work.provider, work.clock, names=names)
     fresh = update_members(fleet.ref, work.observed, seen, names)
     fresh = replace(fresh, scale_set=seen.scale_set, old_set=None)
-    fresh = await with_old_set(fleet, work.provider, work.clock, fresh)
+    fresh = await read_old_set(fleet, work.provider, work.clock, fresh)
     return next(migration.check(Proposal(fleet, fresh, work.plan, fresh.observed_at)), "")
 
 

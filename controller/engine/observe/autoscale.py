@@ -9,9 +9,12 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts
 from controller.core.autoscale.deciding import decide_counts
+from controller.core.model.existing_set import as_it_exists
 from controller.core.model.metric_samples import IDLE_FIRST
+from controller.core.placement import network_preflight
 from controller.core.plan import observe_context
 from controller.core.protection.limits import is_observe_only
+from controller.engine.observe.retries import read_with_retries
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -19,8 +22,12 @@ if TYPE_CHECKING:
 
     from controller.core.autoscale.decision import Decision
     from controller.core.model.observed import Memory, Observed
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.engine.services import SampleSource
+    from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
+    from providers.base import Provider
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +37,34 @@ class Counted:
     observed: Observed
     memory: Memory
     decisions: Mapping[str, Decision] = field(default_factory=dict)
+
+
+async def read_counts(context: PassContext, observation: FleetObservation) -> FleetObservation:
+    """Decide the counts from the latest metrics, and make them the replicas of the fleet. Raises ``ProviderError``."""
+    fleet, before, samples = observation.fleet, observation.observed, context.services.samples
+    counted = count_pools(fleet, with_jobs(fleet, before, samples), observation.memory, samples)
+    observed = await read_network(fleet, context.provider, context.clock, before, counted.observed)
+    return replace(
+        observation,
+        fleet=counts.with_counts(fleet, observed),
+        observed=observed,
+        memory=counted.memory,
+        decisions=counted.decisions,
+    )
+
+
+async def read_network(
+    fleet: Fleet, provider: Provider, clock: Clock, before: Observed, counted: Observed
+) -> Observed:
+    """Read the parts of the network that are needed only because a count has been raised. Raises ``ProviderError``."""
+    if counted is before:
+        return counted
+    network = network_preflight.question(fleet, counted, counted.observed_at)
+    if network in {None, network_preflight.question(fleet, before, before.observed_at)}:
+        return counted
+    ref = as_it_exists(fleet, counted.scale_set).ref
+    read = partial(provider.catalog, ref.subscription, ref.location, network)
+    return replace(counted, catalog=await read_with_retries(read, clock))
 
 
 def count_pools(

@@ -14,28 +14,32 @@ from providers.errors import Forbidden, NotFound, ProviderError, Rejected
 from providers.middleware import Middleware
 
 if TYPE_CHECKING:
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.observed import Observed
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
-    from providers.base import Provider
 
 
-async def read_companions(
-    fleet: Fleet, provider: Provider, observed: Observed, memory: Memory
-) -> Memory:
+async def read_companions(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Read what is due. A fleet that uses none of these services causes no request."""
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     pools = backend_health.to_read(fleet, observed)
     if not (pools or records.is_used(fleet, observed)):
-        return replace(memory, companions=None) if memory.companions else memory
+        if memory.companions is None:
+            return observation
+        return replace(observation, memory=replace(memory, companions=None))
     # For a provider without these methods, the middleware raises an error that says so.
-    reader = Middleware(provider)
-    known = await _with_listings(fleet, reader, observed, memory.companions or CompanionMemory())
-    found = await asyncio.gather(*(_health(fleet, reader, observed, one) for one in pools.values()))
-    return backend_health.after_read(
-        fleet, observed, memory, known, dict(zip(pools, found, strict=True))
+    reader = Middleware(context.provider)
+    known = await _read_listings(fleet, reader, observed, memory.companions or CompanionMemory())
+    found = await asyncio.gather(
+        *(_health(fleet, reader, observed, pool) for pool in pools.values())
     )
+    health = dict(zip(pools, found, strict=True))
+    memory = backend_health.after_read(fleet, observed, memory, known, health)
+    return replace(observation, memory=memory)
 
 
-async def _with_listings(
+async def _read_listings(
     fleet: Fleet, reader: CompanionProvider, observed: Observed, memory: CompanionMemory
 ) -> CompanionMemory:
     used = reads.in_use(fleet, observed)

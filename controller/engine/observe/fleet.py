@@ -1,6 +1,6 @@
-"""Observes one fleet: lists its VMs and the catalog, then reads VMs by name where the list may be outdated.
+"""Observes one fleet: first its scale set and VMs, then what its features need, in the order of ``READERS``.
 
-Failed reads are retried a few times. After that the error is raised, and the pass ends without
+Failed reads that a plan depends on are retried a few times. After that the error is raised, and the pass ends without
 changes. A list that contradicts itself counts as a failed read.
 """
 
@@ -9,9 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar, cast
-
-from tenacity import AsyncRetrying, retry_if_exception, stop_after_attempt
+from typing import TYPE_CHECKING, cast
 
 from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.context import failed_deletions, memory_updates, pending_deletions
@@ -25,67 +23,106 @@ from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
 from controller.core.placement import network_preflight
 from controller.core.warm_pool import record as warm_pool
-from controller.engine.middleware.deadline import DeadlinePassed
+from controller.engine.observe.autoscale import read_counts
+from controller.engine.observe.companions import read_companions
+from controller.engine.observe.gone_vms import read_gone
+from controller.engine.observe.image_versions import read_image_versions
+from controller.engine.observe.observation import FleetObservation
+from controller.engine.observe.quota_ahead import read_forecast
+from controller.engine.observe.retries import read_with_retries
+from controller.engine.observe.stateful import read_slots
+from controller.engine.observe.surroundings import read_backend_pools, read_images
+from controller.engine.observe.templates import read_templates
+from controller.engine.observe.waves import read_waves
 from providers.base import OrphanQuery
-from providers.errors import CallError, Forbidden, ProviderError, Rejected, Throttled, Transient
+from providers.errors import Forbidden, ProviderError, Rejected, Transient
 from providers.middleware import reads_parts
 from providers.migration import old_set_control
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
     from datetime import datetime
 
-    from tenacity import RetryCallState
-
     from controller.core.cleanup.orphans import OrphanNames
     from controller.core.model.observed import Observed
+    from controller.engine.pass_context import PassContext
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Catalog, OrphanedResource, Provider, ScaleSet, ScaleSetSnapshot
     from providers.observation import PartReader
 
-ATTEMPTS = 4
-"""How often a read is tried in one pass."""
-
-MAX_PAUSE_SECONDS = 60.0
-"""The longest pause before a retry. If ``Retry-After`` is longer, the pass ends."""
-
-MAX_RETRY_SECONDS = 60.0
-"""A read that has failed for this long is not tried again, so that a command reports soon that Azure does not answer."""
-
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
-class FleetObservation:
-    """The result of observing a fleet, and the updated memory.
+class Reader:
+    """What a feature adds to the observation. By default every fleet needs it."""
 
-    ``unconfirmed`` is set if VMs may exist that the list does not show, because the search for them failed with this
-    error. No VM may be created or deleted then.
-    """
+    name: str
+    read: Callable[[PassContext, FleetObservation], Awaitable[FleetObservation]]
+    is_needed: Callable[[Fleet], bool] = lambda _: True
 
-    observed: Observed
-    memory: Memory
-    unconfirmed: ProviderError | None = None
+
+async def read_notices(context: PassContext, observation: FleetObservation) -> FleetObservation:
+    """Add the eviction notices that VMs have sent to this process."""
+    received = context.services.notices
+    notices = received(observation.fleet) if received else None
+    if not notices:
+        return observation
+    return replace(observation, observed=replace(observation.observed, notices=notices))
+
+
+READERS = (
+    Reader("earlier templates", read_templates),
+    Reader("eviction notices", read_notices),
+    # It may find VMs that the list lacked, so it precedes all that counts them.
+    Reader("gone VMs", read_gone, lambda fleet: bool(fleet.gone_hooks)),
+    # From here on, the replicas of the fleet are the counts in force.
+    Reader("counts", read_counts),
+    Reader("images", read_images, lambda fleet: fleet.update.rolling),
+    Reader("image versions", read_image_versions, lambda fleet: bool(fleet.update.image)),
+    Reader("waves", read_waves),
+    Reader("backend pools", read_backend_pools),
+    Reader("companions", read_companions),
+    Reader(
+        "quota forecast", read_forecast, lambda fleet: any(pool.autoscale for pool in fleet.pools)
+    ),
+    Reader("slots", read_slots, lambda fleet: bool(fleet.identity)),
+)
+"""The reads that follow the list of VMs. Each sees the results of those above it, and sends only the requests that are due."""
+
+
+async def observe(context: PassContext, fleet: Fleet, memory: Memory) -> FleetObservation:
+    """Read everything that the first plan of a pass needs. Raises ``ProviderError``."""
+    try:
+        observation = await observe_fleet(fleet, context.provider, context.clock, memory=memory)
+    except ProviderError:
+        if context.others is not None:
+            context.others.add_failure(fleet)
+        raise
+    for reader in READERS:
+        if reader.is_needed(observation.fleet):
+            observation = await reader.read(context, observation)
+    return observation
 
 
 async def observe_fleet(
     fleet: Fleet, provider: Provider, clock: Clock, *, memory: Memory | None = None
 ) -> FleetObservation:
-    """Observe a fleet for a pass. ``memory`` is that of the previous pass of this process.
+    """List the VMs and the catalog, then read VMs by name where the list may be outdated.
 
-    Raises the ``ProviderError`` of the first read that failed after all retries.
+    ``memory`` is that of the previous pass of this process. Raises the ``ProviderError`` of the first read that failed
+    after all retries.
     """
     ref = fleet.ref
 
     async def read_list() -> ScaleSetSnapshot:
         return _validated(await provider.observe(ref))
 
-    snapshot = await with_retries(read_list, clock)
+    snapshot = await read_with_retries(read_list, clock)
     observed = replace(
         read_snapshot(ref, snapshot), clock_since=memory.clock_since if memory else None
     )
-    observed = await with_old_set(fleet, provider, clock, observed)
+    observed = await read_old_set(fleet, provider, clock, observed)
     # The network matters only for creations, so it is read only if VMs are missing.
     network = network_preflight.question(fleet, observed, observed.observed_at)
 
@@ -94,7 +131,7 @@ async def observe_fleet(
     async def read_catalog() -> Catalog:
         return await provider.catalog(ref.subscription, location, network)
 
-    observed = replace(observed, catalog=await with_retries(read_catalog, clock))
+    observed = replace(observed, catalog=await read_with_retries(read_catalog, clock))
     known = unlisted.forget_if_outdated(fleet, observed, memory or Memory())
     names = tuple(
         dict.fromkeys(
@@ -109,15 +146,15 @@ async def observe_fleet(
         observed = update_members(ref, observed, found, names)
     observed = warm_pool.with_recovered(fleet, observed)
     remembered = update_memory(observed, known, clock.now)
-    observation = await _with_orphans(
-        fleet, provider, clock, FleetObservation(observed, remembered)
+    observation = await _read_orphans(
+        fleet, provider, clock, FleetObservation(fleet, observed, remembered)
     )
     return replace(
         observation, memory=unlisted.remember(fleet, observation.observed, observation.memory)
     )
 
 
-async def with_old_set(
+async def read_old_set(
     fleet: Fleet, provider: Provider, clock: Clock, observed: Observed
 ) -> Observed:
     """Read the old set of a migration. A lasting refusal stops only the migration; other errors are raised."""
@@ -131,29 +168,12 @@ async def with_old_set(
         read = partial(
             old_set_control(provider).old_set, fleet.ref, migration.source, traffic=traffic
         )
-        return replace(observed, old_set=await with_retries(read, clock), old_set_error="")
+        return replace(observed, old_set=await read_with_retries(read, clock), old_set_error="")
     except (Forbidden, Rejected) as error:
         return replace(observed, old_set_error=str(error))
 
 
-async def with_network(
-    fleet: Fleet, provider: Provider, clock: Clock, before: Observed, counted: Observed
-) -> Observed:
-    """Read the parts of the network that are needed only because a count has been raised. Raises ``ProviderError``."""
-    if counted is before:
-        return counted
-    network = network_preflight.question(fleet, counted, counted.observed_at)
-    if network in {None, network_preflight.question(fleet, before, before.observed_at)}:
-        return counted
-    ref = as_it_exists(fleet, counted.scale_set).ref
-
-    async def read_catalog() -> Catalog:
-        return await provider.catalog(ref.subscription, ref.location, network)
-
-    return replace(counted, catalog=await with_retries(read_catalog, clock))
-
-
-async def _with_orphans(
+async def _read_orphans(
     fleet: Fleet, provider: Provider, clock: Clock, observation: FleetObservation
 ) -> FleetObservation:
     """Search for orphaned resources if that is due. If they cannot be read, none are deleted.
@@ -181,7 +201,7 @@ async def _with_orphans(
         return replace(observation, unconfirmed=error)
     if listed is None:
         return updated
-    return await _with_found_orphans(fleet, provider, clock, updated, listed)
+    return await _read_found_orphans(fleet, provider, clock, updated, listed)
 
 
 async def _search(
@@ -216,7 +236,7 @@ async def _search(
     ), listed
 
 
-async def _with_found_orphans(
+async def _read_found_orphans(
     fleet: Fleet,
     provider: Provider,
     clock: Clock,
@@ -251,7 +271,7 @@ async def observe_orphans(
     async def read() -> ScaleSetSnapshot:
         return await provider.observe(fleet.ref, (), OrphanQuery(named=asked))
 
-    return await with_retries(read, clock)
+    return await read_with_retries(read, clock)
 
 
 async def observe_each_member(
@@ -278,7 +298,7 @@ async def observe_members(
     async def read() -> ScaleSetSnapshot:
         return await provider.observe(fleet.ref, tuple(names))
 
-    return await with_retries(read, clock)
+    return await read_with_retries(read, clock)
 
 
 async def observe_scale_set(fleet: Fleet, provider: Provider, clock: Clock) -> ScaleSet | None:
@@ -286,7 +306,7 @@ async def observe_scale_set(fleet: Fleet, provider: Provider, clock: Clock) -> S
     if not reads_parts(provider):
         return (await observe_members(fleet, provider, clock, names=())).scale_set
     reader = cast("PartReader", provider)
-    return await with_retries(partial(reader.observe_scale_set, fleet.ref), clock)
+    return await read_with_retries(partial(reader.observe_scale_set, fleet.ref), clock)
 
 
 def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> Memory:
@@ -302,48 +322,6 @@ def update_memory(observed: Observed, memory: Memory | None, now: datetime) -> M
     )
 
 
-async def with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
-    """Try a read up to ``ATTEMPTS`` times, with pauses of 1, 2 and 4 seconds or as given by ``Retry-After``."""
-    started = clock.now
-    # Nearly all reads succeed at once, and preparing retries for each took a twentieth of a pass.
-    try:
-        return await read()
-    except ProviderError as error:
-        first = [error]
-
-    async def attempt() -> T:
-        if first:
-            raise first.pop()
-        return await read()
-
-    def pause(state: RetryCallState) -> float:
-        error = state.outcome.exception() if state.outcome else None
-        if isinstance(error, Throttled):
-            return _seconds_until(error, clock)
-        return float(2 ** (state.attempt_number - 1))
-
-    def worth_repeating(error: BaseException) -> bool:
-        if isinstance(error, Throttled):
-            return _seconds_until(error, clock) <= MAX_PAUSE_SECONDS
-        if isinstance(error, DeadlinePassed):
-            return False
-        took = (clock.now - started).total_seconds()
-        return isinstance(error, CallError) and took < MAX_RETRY_SECONDS
-
-    retrying = AsyncRetrying(
-        sleep=clock.sleep,
-        stop=stop_after_attempt(ATTEMPTS),
-        wait=pause,
-        retry=retry_if_exception(worth_repeating),
-        reraise=True,
-    )
-    return await retrying(attempt)
-
-
-def _seconds_until(error: Throttled, clock: Clock) -> float:
-    return max(0.0, (error.until - clock.now).total_seconds())
-
-
 def _validated(snapshot: ScaleSetSnapshot) -> ScaleSetSnapshot:
     """Raise ``Transient`` for a list that cannot be complete, because a missing VM must not count as deleted."""
     names = [instance.name.lower() for instance in snapshot.instances]
@@ -354,3 +332,7 @@ def _validated(snapshot: ScaleSetSnapshot) -> ScaleSetSnapshot:
     if snapshot.scale_set is None and names:
         raise Transient("TornList", "VMs are listed, but their scale set is not")
     return snapshot
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -11,24 +11,23 @@ from controller.core.protection.limits import is_observe_only
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from controller.core.model.observed import Memory, Observed
-    from controller.spec.values import Fleet
-    from providers.base import Provider
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
 
 
-async def read_gone(
-    fleet: Fleet, provider: Provider, observed: Observed, memory: Memory
-) -> tuple[Observed, Memory]:
+async def read_gone(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Read the VMs whose hooks are due by name, because a list may lack a VM that works. After an error, none is due."""
+    fleet, observed = observation.fleet, observation.observed
     missing = gone.missing_names(fleet, observed)
-    memory = gone.remembered(fleet, memory, missing)
-    names = gone.due(memory, missing, observed.observed_at)
+    observation = replace(observation, memory=gone.remembered(fleet, observation.memory, missing))
+    names = gone.due(observation.memory, missing, observed.observed_at)
     if not names or fleet.is_frozen or is_observe_only(fleet):
-        return observed, memory
+        return observation
     try:
-        found = await provider.observe(fleet.ref, names)
+        found = await context.provider.observe(fleet.ref, names)
     except ProviderError:
-        return observed, memory
+        return observation
     observed = update_members(fleet.ref, observed, found, names) if found.instances else observed
-    present = {one.name.lower() for one in found.instances}
-    return replace(observed, gone=tuple(one for one in names if one.lower() not in present)), memory
+    present = {instance.name.lower() for instance in found.instances}
+    confirmed = tuple(name for name in names if name.lower() not in present)
+    return replace(observation, observed=replace(observed, gone=confirmed))

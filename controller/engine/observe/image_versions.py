@@ -11,8 +11,8 @@ from providers.errors import ProviderError
 from providers.images import ImageVersionReader
 
 if TYPE_CHECKING:
-    from controller.core.model.observed import Observed
-    from controller.engine.services import KnownVersions
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
     from providers.base import Document, Provider
 
@@ -21,22 +21,29 @@ RETRY_AFTER = timedelta(minutes=5)
 
 
 async def read_image_versions(
-    fleet: Fleet, provider: Provider, observed: Observed, known: KnownVersions | None
-) -> Observed:
-    """Add the versions of the followed images to an observation. ``known`` is shared by all fleets of the process."""
-    known, now = {} if known is None else known, observed.observed_at
+    context: PassContext, observation: FleetObservation
+) -> FleetObservation:
+    """Add the versions of the followed images to an observation. All fleets of the process share what was read."""
+    fleet, observed, shared = (
+        observation.fleet,
+        observation.observed,
+        context.services.image_versions,
+    )
+    known, now = {} if shared is None else shared, observed.observed_at
     found: dict[str, tuple[str, ...]] = {}
-    for pool in (one for one in fleet.pools if versions.is_floating(one.template)):
+    for pool in fleet.pools:
+        if not versions.is_floating(pool.template):
+            continue
         image = versions.image_of(pool.template)
         key = versions.image_key(image)
         where = (fleet.ref.subscription.lower(), fleet.ref.location.lower(), key)
         listed, at = known.get(where, (None, None))
         if at is None or abs(now - at) >= (RETRY_AFTER if listed is None else VALID_FOR):
-            listed = await _read(fleet, provider, image)
+            listed = await _read(fleet, context.provider, image)
             known[where] = (listed, now)
         if listed is not None:
             found[key] = listed
-    return replace(observed, image_versions=found)
+    return replace(observation, observed=replace(observed, image_versions=found))
 
 
 async def _read(fleet: Fleet, provider: Provider, image: Document) -> tuple[str, ...] | None:

@@ -13,7 +13,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.plan import plan
 from controller.core.scaling.batches import MAX_DELETE_BATCH, delete_batch
-from controller.engine.observe.fleet import with_retries
+from controller.engine.observe.retries import read_with_retries
 from controller.spec.values import Action
 from providers.protection import ProtectionReader
 
@@ -48,7 +48,7 @@ async def without_protected(
         ) -> frozenset[str] | None:
             return await reader.protected_instances(fleet.ref, sorted(names))
 
-        protected = await with_retries(ask, clock)
+        protected = await read_with_retries(ask, clock)
         read |= names
         if protected:
             observed = _marked(observed, protected)

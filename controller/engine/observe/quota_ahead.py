@@ -3,44 +3,31 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.autoscale import forecast
 from controller.core.model.existing_set import as_it_exists
 from providers.errors import ProviderError
+from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from controller.core.model.observed import Memory, Observed
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
-    from providers.base import Provider
-
-ObserveOthers: TypeAlias = (
-    "Callable[[Callable[[Fleet], bool]], Awaitable[list[tuple[Fleet, Observed]]]]"
-)
-"""Returns the fleets of this process that meet a condition, with their observations."""
 
 
-async def with_forecast(
-    fleet: Fleet,
-    provider: Provider,
-    observed: Observed,
-    memory: Memory,
-    observe_others: ObserveOthers | None,
-) -> Memory:
-    """Return the memory with a new forecast if one is due. After an error it has the earlier one, and the pass continues."""
-    if not any(pool.autoscale for pool in fleet.pools):
-        return memory
+async def read_forecast(context: PassContext, observation: FleetObservation) -> FleetObservation:
+    """Remember a new forecast if one is due. After an error the earlier one remains, and the pass continues."""
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     if not (forecast.has_schedules(fleet) and forecast.is_due(fleet, memory, observed.observed_at)):
-        return memory
+        return observation
     ref = as_it_exists(fleet, observed.scale_set).ref
     try:
-        catalog = await provider.catalog(
+        catalog = await context.provider.catalog(
             ref.subscription, ref.location, forecast.network_question(fleet)
         )
     except ProviderError:
-        return memory
+        return observation
 
     def shares_quota(other: Fleet) -> bool:
         is_same_place = (other.ref.subscription.lower(), other.ref.location.lower()) == (
@@ -53,6 +40,11 @@ async def with_forecast(
             and forecast.has_schedules(other)
         )
 
-    sharing = await observe_others(shares_quota) if observe_others else []
+    sharing = await context.others.observations(shares_quota) if context.others else []
     found = forecast.check(fleet, observed, catalog, sharing)
-    return replace(memory, scaling=replace(memory.scaling, forecast=found))
+    memory = replace(memory, scaling=replace(memory.scaling, forecast=found))
+    return replace(observation, memory=memory)
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

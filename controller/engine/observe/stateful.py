@@ -3,31 +3,40 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.stateful import reads
+from controller.engine.observe.retries import read_with_retries
 from providers.slots import slot_control
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Observed
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
     from providers.base import Provider
     from providers.slots import SlotResource
 
 
-async def read_slots(fleet: Fleet, provider: Provider, observed: Observed) -> Observed:
+async def read_slots(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the resources of the slots without a VM to an observation. Raises ``ProviderError``."""
+    read = partial(_read, observation.fleet, context.provider, observation.observed)
+    return replace(observation, observed=await read_with_retries(read, context.clock))
+
+
+async def _read(fleet: Fleet, provider: Provider, observed: Observed) -> Observed:
     slots = reads.vacant_slots(fleet, observed)
     if not slots:
         return observed
-    control, prefixes = slot_control(provider), [f"{one.prefix(fleet.ref)}-" for one in slots]
+    control, prefixes = slot_control(provider), [f"{slot.prefix(fleet.ref)}-" for slot in slots]
     found: dict[str, SlotResource] = {}
     asked: set[str] = set()
     while True:
         wanted = reads.ids_to_read(fleet, observed, slots, tuple(found.values()))
-        ids = [one for one in wanted if one.lower() not in asked]
+        ids = [resource_id for resource_id in wanted if resource_id.lower() not in asked]
         if not ids:
             return replace(observed, slots=reads.by_slot(fleet, slots, tuple(found.values())))
         read = await control.slot_resources(fleet.ref, ids, () if asked else prefixes)
-        found |= {one.id.lower(): one for one in read}
+        found |= {resource.id.lower(): resource for resource in read}
         asked |= {*map(str.lower, ids), *found}

@@ -9,19 +9,29 @@ from controller.core.disruption import reads
 from controller.core.model.observed import BackendPool
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
 from providers.images import ImageReader
+from providers.moved import forward
 from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.observed import Observed
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
     from providers.base import Document, Provider
 
 
-async def read_backend_pools(fleet: Fleet, provider: Provider, observed: Observed) -> Observed:
+async def read_backend_pools(
+    context: PassContext, observation: FleetObservation
+) -> FleetObservation:
     """Add to an observation to which VMs the load balancers send connections, if any VM is or may be drained."""
+    fleet, observed = observation.fleet, observation.observed
     ids = reads.backend_pools_to_read(fleet, observed)
-    pools = {one.lower(): await _backend_pool(fleet, provider, observed, one) for one in ids}
-    return replace(observed, backend_pools=pools) if pools else observed
+    pools = {
+        pool.lower(): await _backend_pool(fleet, context.provider, observed, pool) for pool in ids
+    }
+    if not pools:
+        return observation
+    return replace(observation, observed=replace(observed, backend_pools=pools))
 
 
 async def _backend_pool(
@@ -38,21 +48,24 @@ async def _backend_pool(
     return BackendPool(enabled)
 
 
-async def check_images(
-    fleet: Fleet, provider: Provider, observed: Observed, memory: Memory
-) -> tuple[Observed, Memory]:
+async def read_images(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the images that no longer exist to an observation."""
-    wanted = reads.images_to_check(fleet, observed) if fleet.update.rolling else {}
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
+    wanted = reads.images_to_check(fleet, observed)
     if not wanted:
-        return observed, memory
+        return observation
     now, interval = observed.observed_at, reads.image_check_interval(observed, memory)
     known = {key: (exists, at) for key, exists, at in memory.images if abs(now - at) < interval}
     for key, image in wanted.items():
         if key not in known:
-            known[key] = (await _exists(fleet, provider, image), now)
+            known[key] = (await _exists(fleet, context.provider, image), now)
     missing = frozenset(key for key in wanted if known[key][0] is False)
     images = tuple((key, exists, at) for key, (exists, at) in known.items())
-    return replace(observed, missing_images=missing), replace(memory, images=images)
+    return replace(
+        observation,
+        observed=replace(observed, missing_images=missing),
+        memory=replace(memory, images=images),
+    )
 
 
 async def _exists(fleet: Fleet, provider: Provider, image: Document) -> bool | None:
@@ -64,3 +77,7 @@ async def _exists(fleet: Fleet, provider: Provider, image: Document) -> bool | N
         )
     except ProviderError:
         return None
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

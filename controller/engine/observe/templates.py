@@ -10,21 +10,26 @@ from controller.core.disruption import reads
 from controller.core.model.steps import DeleteSet
 from controller.core.rollout import versions
 from providers.errors import LeaseLost, ProviderError
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory, Observed
     from controller.core.model.steps import Plan
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.engine.services import TemplateStore
     from controller.spec.values import Fleet
 
 
-async def load_templates(
-    fleet: Fleet, store: TemplateStore | None, observed: Observed, memory: Memory
-) -> tuple[Observed, Memory]:
+async def read_templates(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the templates that this process remembers and that are stored to an observation."""
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
+    store = context.services.templates
     if not fleet.update.rolling:
-        return observed, memory if memory.versions is None else replace(
-            memory, versions=None, stored_versions=frozenset()
+        if memory.versions is None:
+            return observation
+        return replace(
+            observation, memory=replace(memory, versions=None, stored_versions=frozenset())
         )
     known = versions.with_those_of_spec(fleet, memory.versions or ())
     if store is not None and reads.is_store_due(observed, memory):
@@ -34,7 +39,8 @@ async def load_templates(
         memory.store_error if memory.store_error and versions.lacks_version(observed, known) else ""
     )
     observed = replace(versions.with_versions(observed, known), versions_error=error)
-    return observed, replace(memory, versions=versions.still_needed(fleet, observed))
+    memory = replace(memory, versions=versions.still_needed(fleet, observed))
+    return replace(observation, observed=observed, memory=memory)
 
 
 async def _read(fleet: Fleet, store: TemplateStore, observed: Observed, memory: Memory) -> Memory:
@@ -83,3 +89,7 @@ async def save_templates(
     return replace(
         memory, versions=needed, stored_versions=frozenset(map(versions.digest_of, needed))
     )
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

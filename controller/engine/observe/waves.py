@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
     from controller.core.model.waves import Policy
     from controller.core.rollout.wave_overview import Overview
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Provider
@@ -29,6 +31,16 @@ VALID_FOR = timedelta(seconds=30)
 """How long an overview is used, however many fleets wait."""
 READ_SECONDS = 15.0
 MAX_PARALLEL = 8
+
+
+async def read_waves(context: PassContext, observation: FleetObservation) -> FleetObservation:
+    """Add the waves to an observation, if this process has any."""
+    waves, others = context.services.waves, context.others
+    if waves is None:
+        return observation
+    fleets = others.fleets if others else tuple
+    observed = await waves.add_to(observation.fleet, observation.observed, fleets)
+    return replace(observation, observed=observed)
 
 
 class Planned(Protocol):

@@ -15,7 +15,7 @@ from controller.core.status.conditions import ConditionHistory, StopCause, condi
 from controller.core.status.status import ConditionStatus
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of, reason_of
-from controller.engine.observe.fleet import ATTEMPTS
+from controller.engine.observe.retries import ATTEMPTS
 from controller.engine.pass_report import Incident, PassReport
 from controller.spec.values import Fleet
 from providers import errors

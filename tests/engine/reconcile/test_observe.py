@@ -10,7 +10,9 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.engine.observe.fleet import ATTEMPTS, FleetObservation, observe_fleet, update_memory
+from controller.engine.observe.fleet import observe_fleet, update_memory
+from controller.engine.observe.observation import FleetObservation
+from controller.engine.observe.retries import ATTEMPTS
 from providers.base import Priority, ScaleSet
 from providers.errors import CallError, Forbidden, Throttled, Transient
 from providers.simulated.world.scenario import Call, CallFailure, CallFault
