@@ -32,8 +32,10 @@ from controller.engine.hooks.waiting import with_waiting
 from controller.engine.middleware.lease_fence import with_lease
 from controller.engine.middleware.request_gate import gated_provider
 from controller.engine.middleware.retry_after import RetryAfterMiddleware
+from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
+from controller.engine.pass_history import record_pass
 from controller.engine.pass_report import PassReport
-from controller.engine.reconciler import AFTER_FAILURE_SECONDS, apply_plan, run_pass, with_history
+from controller.engine.reconciler import apply_plan, run_pass
 from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
@@ -256,7 +258,7 @@ async def _plan_and_act(
         return planned
     is_early = _waits_for_edits(deps, state, planned) or _needs_whole_edit(deps, state, planned)
     if frozen or is_early or _superseded(deps, state):
-        return await with_history(fleet, planned, provider, deps.clock, deps.wrap_provider)
+        return await record_pass(fleet, planned, provider, deps.clock, deps.wrap_provider)
     started.append(planned)
     return await deps.apply(
         fleet,

@@ -8,17 +8,19 @@ from typing import TYPE_CHECKING, Protocol
 
 from controller.core.cost import usage
 from controller.core.cost.policy import CostPolicy
-from controller.core.plan import plan
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from datetime import datetime
 
     from controller.core.cost.usage import Usage
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.cost_limits import CostFacts
+    from controller.core.model.observed import Observed
     from controller.core.model.prices import Prices
     from controller.core.model.steps import Plan
+    from controller.engine.observe.observation import FleetObservation
     from controller.engine.observe.waves import Planned
+    from controller.engine.services import Services
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
 
@@ -64,34 +66,34 @@ class CostKeeper:
         is_shared = usage.budgets_of(self.policy, fleet) or usage.paid_for(self.policy, fleet)
         return bool(is_shared) or fleet.limits.max_hourly_cost is not None
 
-    async def plan(
+    async def plan_and_reserve(
         self,
-        fleet: Fleet,
-        observed: Observed,
-        memory: Memory,
+        observation: FleetObservation,
+        make_plan: Callable[[FleetObservation], Plan],
         prices: Prices | None,
         others: Others,
-    ) -> tuple[Observed, Plan]:
+    ) -> tuple[FleetObservation, Plan]:
         """Return the observation with the limits, and its plan. Other fleets are read only if something is to be done."""
-        observed = replace(observed, costs=usage.facts_for(self.policy, prices, fleet, None))
-        planned = plan(fleet, observed, memory, observed.observed_at)
+        fleet = observation.fleet
+        observation = _with_costs(observation, usage.facts_for(self.policy, prices, fleet, None))
+        planned = make_plan(observation)
         if self.policy == CostPolicy():
-            return observed, planned
+            return observation, planned
         if planned.steps or planned.blocked or planned.disruptions or planned.hook_calls:
-            specs = (*self.loaded(), *(one.fleet for one in others.fleets()))
-            known = {_key(one): one for one in specs}
+            specs = (*self.loaded(), *(other.fleet for other in others.fleets()))
+            known = {_key(spec): spec for spec in specs}
             peers = usage.peers_of(self.policy, fleet, known.values())
             used = await self._used(peers, prices, others)
             # Nothing is awaited from here on, so two passes cannot take the same rest of a budget.
             facts = usage.facts_for(
                 self.policy, prices, fleet, used, min(self.invalid(), default="")
             )
-            observed = replace(observed, costs=facts)
-            planned = plan(fleet, observed, memory, observed.observed_at)
+            observation = _with_costs(observation, facts)
+            planned = make_plan(observation)
         if self.reserves:
-            taken = usage.usage_of(prices, fleet, observed, planned)
+            taken = usage.usage_of(prices, fleet, observation.observed, planned)
             self._planned[_key(fleet)] = others.clock.now, taken
-        return observed, planned
+        return observation, planned
 
     async def _used(
         self, peers: Sequence[Fleet], prices: Prices | None, others: Others
@@ -110,6 +112,18 @@ class CostKeeper:
     def _of_last_plan(self, fleet: Fleet, now: datetime) -> Usage | None:
         found = self._planned.get(_key(fleet))
         return found[1] if found and abs(now - found[0]) <= VALID_FOR else None
+
+
+def keeper_for(fleet: Fleet, services: Services) -> CostKeeper | None:
+    """Return the keeper of a fleet's costs; None if it has no limit, budget or paid size. Its own limit needs no config file."""
+    keeper = services.costs
+    if keeper is None:
+        return None if fleet.limits.max_hourly_cost is None else CostKeeper()
+    return keeper if keeper.applies_to(fleet) else None
+
+
+def _with_costs(observation: FleetObservation, costs: CostFacts) -> FleetObservation:
+    return replace(observation, observed=replace(observation.observed, costs=costs))
 
 
 def _key(fleet: Fleet) -> str:

@@ -1,4 +1,4 @@
-"""Reads Azure's instance protection of the VMs that a plan deletes, and plans again without the protected ones.
+"""Reads Azure's instance protection of the VMs that a plan deletes.
 
 Azure shows the protection only for one VM at a time, so it is read for the candidates alone: as many as one batch has.
 Without the permission to read it, deletions continue as if there were none.
@@ -7,11 +7,11 @@ Without the permission to read it, deletions continue as if there were none.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, cast
 
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
-from controller.core.plan import plan
 from controller.core.scaling.batches import MAX_DELETE_BATCH, delete_batch
 from controller.engine.observe.retries import read_with_retries
 from controller.spec.values import Action
@@ -20,40 +20,34 @@ from providers.protection import ProtectionReader
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
-    from controller.engine.system.clock import Clock
+    from controller.engine.observe.observation import FleetObservation
+    from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
-    from providers.base import Provider
 
 
-async def without_protected(
-    fleet: Fleet,
-    provider: Provider,
-    clock: Clock,
-    observed: Observed,
-    memory: Memory,
-    planned: Plan,
-) -> tuple[Observed, Plan]:
-    """Return the observation with the protected VMs, and a plan that deletes none of them. Raises ``ProviderError``."""
-    # Most plans have none, and the check of a protocol is slow.
-    if not _candidates(fleet, planned):
-        return observed, planned
-    reader = provider if isinstance(provider, ProtectionReader) else None
-    read: set[str] = set()
-    while reader is not None and (names := _candidates(fleet, planned) - read):
+def needs_protection(context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
+    """Whether the plan takes a VM whose protection has not been read, and the provider can read it."""
+    unread = _candidates(observation.fleet, planned) - observation.protection_read
+    # Most plans take no VM, and the check of a protocol is slow.
+    return bool(unread) and isinstance(context.provider, ProtectionReader)
 
-        async def ask(
-            reader: ProtectionReader = reader, names: frozenset[str] = names
-        ) -> frozenset[str] | None:
-            return await reader.protected_instances(fleet.ref, sorted(names))
 
-        protected = await read_with_retries(ask, clock)
-        read |= names
-        if protected:
-            observed = _marked(observed, protected)
-            planned = plan(fleet, observed, memory, observed.observed_at)
-    return observed, planned
+async def read_protection(
+    context: PassContext, observation: FleetObservation, planned: Plan
+) -> FleetObservation:
+    """Add to the observation which of these VMs are protected. Raises ``ProviderError``."""
+    fleet, observed = observation.fleet, observation.observed
+    unread = _candidates(fleet, planned) - observation.protection_read
+    reader = cast("ProtectionReader", context.provider)
+    read = partial(reader.protected_instances, fleet.ref, sorted(unread))
+    protected = await read_with_retries(read, context.clock)
+    return replace(
+        observation,
+        observed=_marked(observed, protected) if protected else observed,
+        protection_read=observation.protection_read | unread,
+    )
 
 
 def _candidates(fleet: Fleet, planned: Plan) -> frozenset[str]:
