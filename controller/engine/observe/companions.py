@@ -32,7 +32,7 @@ async def read_companions(context: PassContext, observation: FleetObservation) -
     reader = Middleware(context.provider)
     known = await _read_listings(fleet, reader, observed, memory.companions or CompanionMemory())
     found = await asyncio.gather(
-        *(_health(fleet, reader, observed, pool) for pool in pools.values())
+        *(_read_health(fleet, reader, observed, pool) for pool in pools.values())
     )
     health = dict(zip(pools, found, strict=True))
     memory = backend_health.after_read(fleet, observed, memory, known, health)
@@ -44,7 +44,9 @@ async def _read_listings(
 ) -> CompanionMemory:
     used = reads.in_use(fleet, observed)
     due = [key for key in used if reads.is_due(fleet, observed, memory, key)]
-    listings = await asyncio.gather(*(_list(fleet, reader, observed, used[key]) for key in due))
+    listings = await asyncio.gather(
+        *(_read_listing(fleet, reader, observed, used[key]) for key in due)
+    )
     for key, listing in zip(due, listings, strict=True):
         memory = reads.after_list(fleet, memory, key, listing)
     memory = reads.forget_unused(fleet, observed, memory)
@@ -58,7 +60,7 @@ async def _read_listings(
     return replace(memory, exists=exists)
 
 
-async def _list(
+async def _read_listing(
     fleet: Fleet, reader: CompanionProvider, observed: Observed, resource: str
 ) -> Listing:
     now = observed.observed_at
@@ -70,7 +72,7 @@ async def _list(
         return Listing(now, error=str(error), is_missing=isinstance(error, NotFound), failures=1)
 
 
-async def _health(
+async def _read_health(
     fleet: Fleet, reader: CompanionProvider, observed: Observed, pool: str
 ) -> PoolHealth:
     try:

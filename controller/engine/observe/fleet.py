@@ -194,7 +194,9 @@ async def _read_orphans(
             observation, memory=replace(observation.memory, orphans_searched_at=searched_since)
         )
     try:
-        updated, listed = await _search(fleet, provider, clock, searched_now, names_to_search)
+        updated, listed = await _read_resource_lists(
+            fleet, provider, clock, searched_now, names_to_search
+        )
     except ProviderError as error:
         if is_known:
             return searched_now
@@ -204,7 +206,7 @@ async def _read_orphans(
     return await _read_found_orphans(fleet, provider, clock, updated, listed)
 
 
-async def _search(
+async def _read_resource_lists(
     fleet: Fleet,
     provider: Provider,
     clock: Clock,

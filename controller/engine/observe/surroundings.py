@@ -27,14 +27,15 @@ async def read_backend_pools(
     fleet, observed = observation.fleet, observation.observed
     ids = reads.backend_pools_to_read(fleet, observed)
     pools = {
-        pool.lower(): await _backend_pool(fleet, context.provider, observed, pool) for pool in ids
+        pool.lower(): await _read_backend_pool(fleet, context.provider, observed, pool)
+        for pool in ids
     }
     if not pools:
         return observation
     return replace(observation, observed=replace(observed, backend_pools=pools))
 
 
-async def _backend_pool(
+async def _read_backend_pool(
     fleet: Fleet, provider: Provider, observed: Observed, pool: str
 ) -> BackendPool:
     if not isinstance(provider, TrafficControl):
@@ -58,7 +59,7 @@ async def read_images(context: PassContext, observation: FleetObservation) -> Fl
     known = {key: (exists, at) for key, exists, at in memory.images if abs(now - at) < interval}
     for key, image in wanted.items():
         if key not in known:
-            known[key] = (await _exists(fleet, context.provider, image), now)
+            known[key] = (await _read_image(fleet, context.provider, image), now)
     missing = frozenset(key for key in wanted if known[key][0] is False)
     images = tuple((key, exists, at) for key, (exists, at) in known.items())
     return replace(
@@ -68,7 +69,7 @@ async def read_images(context: PassContext, observation: FleetObservation) -> Fl
     )
 
 
-async def _exists(fleet: Fleet, provider: Provider, image: Document) -> bool | None:
+async def _read_image(fleet: Fleet, provider: Provider, image: Document) -> bool | None:
     try:
         return (
             await provider.image_exists(fleet.ref, image)
