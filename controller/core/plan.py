@@ -93,9 +93,9 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         _migrate(context, draft, acts=False)
         return _finish(context, draft)
     _ensure_set(context, draft)
-    adoption.adopt(context, draft.steps)
+    adoption.adopt(context, draft)
     removal = failed_instances.remove(context)
-    draft.steps += removal.steps
+    draft.add_steps(removal.steps)
     draft.blocked += removal.blocked
     draft.deleted += removal.deleted
     substituted = marking.substituted(context)
@@ -230,7 +230,7 @@ def _ensure_set(context: PlanningContext, draft: PlanDraft) -> None:
         return
     where = context.fleet.placement
     why = f"scale set {context.fleet.ref.name} does not exist in {context.fleet.ref.resource_group}"
-    draft.steps.append(EnsureSet(Reason.SET_MISSING, why, where.zones, where.fault_domains))
+    draft.add_step(EnsureSet(Reason.SET_MISSING, why, where.zones, where.fault_domains))
 
 
 def _scale(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
@@ -253,10 +253,10 @@ def _scale_pools(context: PlanningContext, draft: PlanDraft, staying: Sequence[M
         if any(one.reason is Prevented.COST_LIMIT for one in change.blocked):
             draft.limited_pools.add(change.pool.name)
         if change.victims:
-            draft.steps.append(Delete(Reason.SCALE_IN, change.victims, inferred=False))
+            draft.add_step(Delete(Reason.SCALE_IN, change.victims, inferred=False))
             draft.explicit += change.victims
             draft.deleted += change.deleted
         if change.placed:
             draft.placed.append((change.pool, change.placed))
     admission.limit_creations(context, draft)
-    naming.add_creations(context, draft.placed, draft.deleted, draft.steps)
+    naming.add_creations(context, draft)

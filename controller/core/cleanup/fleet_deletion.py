@@ -76,7 +76,7 @@ def cancel_deletion(context: PlanningContext, draft: PlanDraft) -> None:
     if is_requested(context.fleet) or scale_set is None or not scale_set.tags.get(tags.TOMBSTONE):
         return
     why = "the spec no longer asks for the deletion of the fleet, so its deletion mark is removed"
-    draft.steps.append(MarkSet(Reason.TOMBSTONE_CANCELLED, why, marked=False))
+    draft.add_step(MarkSet(Reason.TOMBSTONE_CANCELLED, why, marked=False))
 
 
 def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
@@ -89,7 +89,7 @@ def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
     draft.explicit += victims
     draft.blocked += (*kept, *_unmanaged(context))
     if since is None:
-        draft.steps.append(MarkSet(Reason.TOMBSTONE, _mark_reason(context), marked=True))
+        draft.add_step(MarkSet(Reason.TOMBSTONE, _mark_reason(context), marked=True))
     due = (since or now) + hold_time(fleet)
     if now < due:
         begin = f"{_beginning(victims, is_emptied=not draft.blocked)} {_hold_words(fleet)} after the mark"
@@ -97,7 +97,7 @@ def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
         draft.blocked.append(Blocked(Prevented.TOMBSTONE_HOLD, words, until=due))
         return
     if victims:
-        draft.steps.append(Delete(Reason.TOMBSTONE, tuple(victims), inferred=False))
+        draft.add_step(Delete(Reason.TOMBSTONE, tuple(victims), inferred=False))
         names = {victim.instance for victim in victims}
         draft.deleted += [one for one in context.by_phase.live if one.name in names]
     if not context.observed.members:
@@ -188,7 +188,7 @@ def _delete_scale_set(context: PlanningContext, draft: PlanDraft) -> None:
         draft.blocked.append(blocker)
         return
     why = "the fleet is being deleted and has no VMs left"
-    draft.steps.append(DeleteSet(Reason.TOMBSTONE, why))
+    draft.add_step(DeleteSet(Reason.TOMBSTONE, why))
 
 
 def _hold_words(fleet: Fleet) -> str:

@@ -124,11 +124,11 @@ def plan_cleanup(context: PlanningContext, draft: PlanDraft) -> None:
         if since is None and marks > 0:
             marks -= 1
             why = f"left behind by {source}; marked now, deleted after 30 minutes"
-            draft.steps.append(Sweep(one.id, owner, True, Reason.LEFT_OVER, why))  # noqa: FBT003 -- a field of a value, not a switch
+            draft.add_step(Sweep(one.id, owner, True, Reason.LEFT_OVER, why))  # noqa: FBT003 -- a field of a value, not a switch
         elif since is not None and _is_due(one, since, context.now) and room > 0:
             room -= 1
             why = f"left behind by {source}; marked at {since:%H:%M} UTC"
-            draft.steps.append(Sweep(one.id, owner, False, Reason.LEFT_OVER, why))  # noqa: FBT003 -- as above
+            draft.add_step(Sweep(one.id, owner, False, Reason.LEFT_OVER, why))  # noqa: FBT003 -- as above
 
 
 def marked_since(resource: OrphanedResource, now: datetime) -> datetime | None:

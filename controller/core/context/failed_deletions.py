@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.observed import FailedDelete
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.steps import Delete
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -48,20 +47,14 @@ def blocker(context: PlanningContext, name: str) -> Blocked | None:
 def postpone(context: PlanningContext, draft: PlanDraft) -> None:
     """Remove the deletions that have to wait from the draft, and report why they failed."""
     found = [blocker(context, member.name) for member in draft.deleted]
-    postponed = [one for one in found if one is not None]
+    postponed = [blocked for blocked in found if blocked is not None]
     if not postponed:
         return
     draft.blocked += postponed
-    waiting = {one.instance for one in postponed}
+    waiting = {blocked.instance for blocked in postponed if blocked.instance}
     draft.deleted = [member for member in draft.deleted if member.name not in waiting]
     draft.explicit = [victim for victim in draft.explicit if victim.instance not in waiting]
-    steps = [
-        replace(step, victims=tuple(one for one in step.victims if one.instance not in waiting))
-        if isinstance(step, Delete)
-        else step
-        for step in draft.steps
-    ]
-    draft.steps = [step for step in steps if not isinstance(step, Delete) or step.victims]
+    draft.withdraw_deletions(waiting)
 
 
 def _latest(before: FailedDelete | None, member: Member, now: datetime) -> FailedDelete | None:

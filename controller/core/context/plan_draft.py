@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.steps import Delete
+
 if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Sequence
     from datetime import datetime
 
     from controller.core.model.disruptions import Disruption, MigrationProgress
@@ -23,7 +26,6 @@ class PlanDraft:
     """Collects the parts of a plan during one call of ``plan``.
 
     Attributes:
-        steps: Steps so far.
         blocked: Wanted changes that are not made.
         disruptions: VMs that are to be replaced, drained, restarted or changed in place.
         substituted: VMs that do not count towards their pools.
@@ -48,7 +50,6 @@ class PlanDraft:
         notes: Notes that only the part which has decided can write.
     """
 
-    steps: list[Step] = field(default_factory=list)
     blocked: list[Blocked] = field(default_factory=list)
     disruptions: list[Disruption] = field(default_factory=list)
     substituted: tuple[str, ...] = ()
@@ -71,3 +72,39 @@ class PlanDraft:
     started: list[Member] = field(default_factory=list)
     migration: MigrationProgress | None = None
     notes: list[str] = field(default_factory=list)
+    _steps: list[Step] = field(default_factory=list, init=False)
+
+    @property
+    def steps(self) -> Sequence[Step]:
+        """The steps so far. Only the methods below change them."""
+        return self._steps
+
+    def add_step(self, step: Step) -> None:
+        """Add a step after all others."""
+        self._steps.append(step)
+
+    def add_steps(self, steps: Iterable[Step]) -> None:
+        """Add steps after all others."""
+        self._steps.extend(steps)
+
+    def replace_step(self, index: int, step: Step) -> None:
+        """Put a step in the place of ``steps[index]``."""
+        self._steps[index] = step
+
+    def withdraw_steps(self, kind: type[Step]) -> None:
+        """Remove all steps of one kind."""
+        self._steps = [step for step in self._steps if not isinstance(step, kind)]
+
+    def withdraw_deletions(self, names: Collection[str]) -> None:
+        """Take VMs out of the steps that delete them, and remove the steps that then delete none.
+
+        ``deleted`` and ``explicit`` stay as they are: a VM that is deallocated instead still leaves its pool, and one that
+        is drained first still needs its approval.
+        """
+        remaining: list[Step] = []
+        for step in self._steps:
+            if not isinstance(step, Delete):
+                remaining.append(step)
+            elif victims := tuple(vm for vm in step.victims if vm.instance not in names):
+                remaining.append(replace(step, victims=victims))
+        self._steps = remaining

@@ -53,9 +53,7 @@ def operate(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
     template = member.template or context.pools[member.name].template
     request = POWER_OPERATIONS.get(mark.action) or InstallPatches(template.os)
     what = _WHAT.get(mark.action, mark.action.lower())
-    outcomes.draft.steps.append(
-        Operate(member.name, mark.action, what, one.reason, one.why, request)
-    )
+    outcomes.draft.add_step(Operate(member.name, mark.action, what, one.reason, one.why, request))
     outcomes.add(
         one, replace(mark, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
     )
@@ -114,7 +112,7 @@ def update(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
         step = Operate(
             member.name, Action.UPDATE, request.what, one.reason, one.why, request.operation
         )
-        outcomes.draft.steps.append(step)
+        outcomes.draft.add_step(step)
         outcomes.add(
             one, replace(mark, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
         )
@@ -152,4 +150,4 @@ def undo_refused_updates(outcomes: Outcomes) -> None:
             step.instance for step in outcomes.draft.steps if isinstance(step, Operate)
         }:
             why = "Azure refused its update, so it still has the earlier template"
-            outcomes.draft.steps.append(Tag(member.name, {TEMPLATE: before}, Reason.FAILED, why))
+            outcomes.draft.add_step(Tag(member.name, {TEMPLATE: before}, Reason.FAILED, why))

@@ -65,7 +65,8 @@ class Outcomes:
 
     def carry_out(self, state: DrainState) -> None:
         """Add the requests and the hook calls of a drain to the plan."""
-        self.draft.steps += filter(None, [state.step])
+        if state.step:
+            self.draft.add_step(state.step)
         self.draft.hook_calls += state.calls
         refusal = Blocked(
             Prevented.REFUSED, f"new connections are not stopped: {state.refused}", optional=True

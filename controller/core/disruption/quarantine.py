@@ -85,7 +85,7 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
             ):
                 victims.append(Victim(member.name, "its quarantine has ended"))
     if victims:
-        draft.steps.append(Delete(Reason.QUARANTINE, tuple(victims), inferred=False))
+        draft.add_step(Delete(Reason.QUARANTINE, tuple(victims), inferred=False))
     text = format_entries(kept)
     draft.records.pop(QUARANTINE, None)
     if text != tag_values.read(observed, QUARANTINE):

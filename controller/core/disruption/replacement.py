@@ -68,7 +68,7 @@ def advance_work(
     for work in works:
         advancer.advance(work)
     for reason, victims in advancer.victims.items():
-        draft.steps.append(Delete(reason, tuple(victims), inferred=reason is Reason.UNHEALTHY))
+        draft.add_step(Delete(reason, tuple(victims), inferred=reason is Reason.UNHEALTHY))
 
 
 def _needed_back(

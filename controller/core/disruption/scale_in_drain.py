@@ -52,13 +52,7 @@ def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
     kept = {one.member.name for one in ordered if not drainer.is_drained(one)}
     if not kept:
         return
-    steps = (
-        replace(step, victims=tuple(one for one in step.victims if one.instance not in kept))
-        if isinstance(step, Delete)
-        else step
-        for step in draft.steps
-    )
-    draft.steps = [step for step in steps if not isinstance(step, Delete) or step.victims]
+    draft.withdraw_deletions(kept)
     draft.deleted = [one for one in draft.deleted if one.name not in kept]
 
 

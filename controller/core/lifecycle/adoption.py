@@ -18,15 +18,14 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Step
 
 
-def adopt(context: PlanningContext, steps: list[Step]) -> None:
+def adopt(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM to adopt."""
     if not context.adopting:
         return
     too_many = context.surplus()
-    steps += [
+    draft.add_steps(
         Tag(
             instance=member.name,
             tags=_tags(context, member, too_many),
@@ -34,7 +33,7 @@ def adopt(context: PlanningContext, steps: list[Step]) -> None:
             why="named in spec.adopt; this fleet manages it from now on",
         )
         for member in context.adopting
-    ]
+    )
 
 
 def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
@@ -48,13 +47,13 @@ def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
         return
     too_many, ref = context.surplus(), context.fleet.ref
     why = "spec.replicas has room for it now"
-    draft.steps += [
+    draft.add_steps(
         Tag(member.name, {SURPLUS: None}, Reason.ADOPT, why)
         for member in tagged
         if not too_many[context.pools[member.name].name]
         and member not in draft.deleted
         and read_only_lock(ref.instance_id(member.name), context.observed.locks) is None
-    ]
+    )
 
 
 @once_per_context

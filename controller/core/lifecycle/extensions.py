@@ -175,7 +175,7 @@ def _add_install(
     total = len(extensions_of(context.pools[member.name], member))
     number = progress.installed + 1
     why = f"{progress.extension} is missing (extension {number} of {total} in the template)"
-    draft.steps.append(Install(member.name, progress.extension, Reason.EXTENSION_MISSING, why))
+    draft.add_step(Install(member.name, progress.extension, Reason.EXTENSION_MISSING, why))
 
 
 def _state_of(instance: Instance, found: Extension | None) -> ExtensionState:

@@ -162,7 +162,7 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
             and read_only_lock(ref.instance_id(member.name), context.observed.locks) is None
         ):
             why = "it was started again, so that its hold is no longer needed"
-            draft.steps.append(Tag(member.name, {HOLD: None}, Reason.ALL_STOPPED, why))
+            draft.add_step(Tag(member.name, {HOLD: None}, Reason.ALL_STOPPED, why))
 
 
 def reason_of(context: PlanningContext, failed_member: Member) -> Reason:

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.hooks import HookAnswer
     from controller.core.model.observed import Memory, Observed
-    from controller.core.model.steps import Step
     from controller.spec.values import Fleet
 
 MAX_PER_PASS = 20
@@ -76,9 +75,9 @@ def clean_up(context: PlanningContext, draft: PlanDraft) -> None:
         calls = (HookCall(hook, HookPhase.GONE, f"{name}-gone", name) for hook in fleet.gone_hooks)
         draft.hook_calls += (call for call in calls if not _was_done(context, call))
     if waiting := missing - cleaned:
-        steps: list[Step] = [one for one in draft.steps if not isinstance(one, DeleteSet)]
-        draft.blocked.append(_waiting(context, waiting, keeps_set=steps != draft.steps))
-        draft.steps = steps
+        keeps_set = any(isinstance(step, DeleteSet) for step in draft.steps)
+        draft.blocked.append(_waiting(context, waiting, keeps_set=keeps_set))
+        draft.withdraw_steps(DeleteSet)
 
 
 def _answers(memory: Memory) -> list[HookAnswer]:

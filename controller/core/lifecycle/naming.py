@@ -19,9 +19,9 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Step
     from controller.core.placement.placement import PlacementChoice, PlacementResult
     from controller.core.placement.spread import Cell
     from controller.spec.values import Pool
@@ -29,15 +29,20 @@ if TYPE_CHECKING:
 _FROM_SPEC, _SCALE_OUT = Source(), Reason.SCALE_OUT
 
 
-def add_creations(
+def add_creations(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add a step for each VM that the draft has placed."""
+    draft.add_steps(creations(context, draft.placed, draft.deleted))
+
+
+def creations(
     context: PlanningContext,
     placed: Sequence[tuple[Pool, PlacementResult]],
-    deleted: Sequence[Member],
-    steps: list[Step],
-) -> None:
-    """Add a step with a name for each placed VM. ``deleted`` are the VMs that the plan deletes."""
+    deleted: Sequence[Member] = (),
+) -> list[Create]:
+    """Return a step with a name for each placed VM. ``deleted`` are the VMs that the plan deletes."""
     if not placed:
-        return
+        return []
+    steps: list[Create] = []
     names = _names(context, sum(len(choices.choices) for _, choices in placed))
     failed = {member.name for member in context.by_phase.failed}
     for pool, choices in placed:
@@ -47,7 +52,7 @@ def add_creations(
             if context.pools[member.name] is pool and member.name in failed
         ]
         marked = _without_successor(context, pool)
-        if not (replaced or marked or any(one.is_earlier for one in choices.choices)):
+        if not (replaced or marked or any(choice.is_earlier for choice in choices.choices)):
             steps += _additions(context, pool, choices.choices, names)
             continue
         # The last ones are the substitutes. Only their tag tells a later scale-in which VMs are surplus.
@@ -56,6 +61,7 @@ def add_creations(
             candidates = (replaced or marked) if number < lost else marked
             match = _replaced_by(choice, candidates) if candidates else None
             steps.append(_create(context, pool, choice, next(names), match))
+    return steps
 
 
 def _additions(

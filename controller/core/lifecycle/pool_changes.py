@@ -47,7 +47,7 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
                 else "the fleet has no pools any more"
             )
             steps.append(Tag(member.name, {POOL: pool or None}, Reason.POOL_CHANGED, why))
-    draft.steps += steps[:MAX_TAGS_PER_PASS]
+    draft.add_steps(steps[:MAX_TAGS_PER_PASS])
 
 
 def remove_members(
@@ -96,7 +96,7 @@ def remove_members(
             victims.append(Victim(member.name, why))
             draft.deleted.append(member)
     if victims:
-        draft.steps.append(Delete(Reason.POOL_REMOVED, tuple(victims), inferred=False))
+        draft.add_step(Delete(Reason.POOL_REMOVED, tuple(victims), inferred=False))
     return for_quarantine
 
 

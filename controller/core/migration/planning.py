@@ -107,7 +107,7 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
     if record and acts:
         record = _next_record(state, record, work, existing)
     waits = [*filter(None, (one.waits for one in work.marked.values())), *work.waits]
-    draft.steps += filter(None, (one.step for one in work.marked.values()))
+    draft.add_steps(filter(None, (one.step for one in work.marked.values())))
     draft.hook_calls += (call for one in work.marked.values() for call in one.calls)
     draft.blocked += [one for one in waits if one.reason not in _PASSING]
     kept = size_before(fleet, context.observed, existing)

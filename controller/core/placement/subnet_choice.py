@@ -122,7 +122,7 @@ def choose(context: PlanningContext, draft: PlanDraft) -> None:
         if subnet != first:
             step, cause = creates[index], f"{_name(first)} has no address left for it"
             why = f"{step.why}; it gets subnet {_name(subnet)}, because {cause}"
-            draft.steps[index] = replace(step, subnet=subnet, why=why)
+            draft.replace_step(index, replace(step, subnet=subnet, why=why))
 
 
 def _name(subnet: str) -> str:

@@ -51,7 +51,7 @@ def update_tags(context: PlanningContext, draft: PlanDraft) -> None:
         and (wanted := differing_tags(fleet, one))
         and may_tag(context, one)
     ]
-    draft.steps += steps[:MAX_PER_PASS]
+    draft.add_steps(steps[:MAX_PER_PASS])
 
 
 def may_tag(context: PlanningContext, member: Member) -> bool:

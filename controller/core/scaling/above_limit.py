@@ -93,7 +93,7 @@ def delete(context: PlanningContext, draft: PlanDraft) -> None:
         victims.append(Victim(member.name, words))
         draft.deleted.append(member)
     if victims:
-        draft.steps.append(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
+        draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
         draft.explicit += victims
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.lifecycle import naming
 from controller.core.model import serials, unavailable_offerings
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Create, NextVm
+from controller.core.model.steps import NextVm
 from controller.core.model.topology import REGION, ZONE
 from controller.core.placement import network_preflight, placement
 from controller.core.placement.offerings import PoolOfferings
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.steps import Step
     from controller.core.placement.placement import PlacementChoice
     from controller.core.stateful.inventory import Inventory
     from controller.spec.values import Pool
@@ -118,7 +117,8 @@ class _Filler:
         )
         if is_busy or steps:
             next_vm = self._next_vm(vacancy, found)
-            self._draft.steps += () if is_busy else (replace(one, next_vm=next_vm) for one in steps)
+            if not is_busy:
+                self._draft.add_steps(replace(step, next_vm=next_vm) for step in steps)
             self._draft.awaited_in.add(domain)
             self._draft.preparing.append(inventory.slot.host_name(context.fleet))
         else:
@@ -190,9 +190,7 @@ class _Filler:
         for one, choice in ready:
             chosen = replace(choice, is_earlier=one.version is not one.pool)
             draft.placed.append((one.pool, placement.PlacementResult((chosen,), ())))
-        steps: list[Step] = []
-        naming.add_creations(context, draft.placed, (), steps)
-        creates = (step for step in steps if isinstance(step, Create))
+        creates = naming.creations(context, draft.placed)
         for (one, _), step in zip(ready, creates, strict=True):
             disks = (disk.name.id(context.fleet.ref) for disk in one.inventory.disks)
             was_used = any(
@@ -200,7 +198,7 @@ class _Filler:
             )
             # Azure reserves the NIC of a failed creation for some minutes, and refuses the next VM until then.
             draft.preparing += [step.instance] * step.retry
-            draft.steps.append(
+            draft.add_step(
                 replace(
                     step,
                     slot=one.inventory.slot.key,

@@ -41,7 +41,7 @@ def grow(context: PlanningContext, draft: PlanDraft, pools: Sequence[Pool]) -> N
     _explain_taken_slots(context, draft)
     text = _record(context, draft)
     if not record.fits(text):
-        draft.steps = [step for step in draft.steps if not isinstance(step, Create)]
+        draft.withdraw_steps(Create)
         draft.blocked.append(_NO_ROOM)
     elif text != tag_values.read(context.observed, tags.SLOTS):
         draft.records[tags.SLOTS] = text
@@ -70,7 +70,7 @@ def _scale_in(context: PlanningContext, draft: PlanDraft, staying: Sequence[Memb
             victims.append(Victim(member.name, why))
             draft.deleted.append(member)
         if victims:
-            draft.steps.append(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
+            draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
             draft.explicit += victims
 
 

@@ -78,7 +78,7 @@ class Listing:
         step = Operate(
             member.name, Action.START, "start", Reason.WARM_POOL, why, PowerOperation.START
         )
-        self.draft.steps.append(step)
+        self.draft.add_step(step)
 
     def deallocate(
         self, member: Member, why: str, *, was_drained: bool, is_kept: bool = False
@@ -89,7 +89,7 @@ class Listing:
         )
         self.members[number_of(member)] = member
         request = PowerOperation.DEALLOCATE
-        self.draft.steps.append(
+        self.draft.add_step(
             Operate(member.name, Action.DEALLOCATE, "deallocate", Reason.WARM_POOL, why, request)
         )
 

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Step
     from controller.core.warm_pool.listing import Listing
     from controller.spec.values import Pool
 
@@ -54,7 +53,7 @@ def keep_victims(listing: Listing, deleted: Collection[Member]) -> None:
             why = "it is no longer needed, and the warm pool lacks a VM"
             listing.deallocate(member, why, was_drained=context.fleet.drain is not None)
             kept.add(member.name)
-    draft.steps = [step for one in draft.steps if (step := _without(one, kept))]
+    draft.withdraw_deletions(kept)
     kept |= _expected(listing, deleted, chosen)
     draft.disruptions = [
         replace(one, is_kept=True) if one.instance in kept else one for one in draft.disruptions
@@ -97,14 +96,7 @@ def _keep_disks(listing: Listing, chosen: Collection[str]) -> None:
     for member in kept.values():
         why = "it is no longer needed, and keeps its disks"
         listing.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
-    draft.steps = [step for one in draft.steps if (step := _without(one, kept))]
-
-
-def _without(step: Step, names: Collection[str]) -> Step | None:
-    if not isinstance(step, Delete):
-        return step
-    victims = tuple(one for one in step.victims if one.instance not in names)
-    return replace(step, victims=victims) if victims else None
+    draft.withdraw_deletions(kept)
 
 
 def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
@@ -144,19 +136,10 @@ def create_missing(listing: Listing) -> None:
     larger, present = _with_warm_members(listing, lacking)
     changes = [one for one in scaling.scale(larger, present) if one.pool.name in lacking]
     placed = [(one.pool, one.placed) for one in changes if one.placed]
-    steps: list[Step] = []
-    naming.add_creations(larger, placed, (), steps)
-    for step in steps:
-        if isinstance(step, Create):
-            draft.steps.append(
-                replace(
-                    step,
-                    reason=Reason.WARM_POOL,
-                    why=f"for the warm pool; {step.why}",
-                    replaces=None,
-                )
-            )
-            listing.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
+    for step in naming.creations(larger, placed):
+        why = f"for the warm pool; {step.why}"
+        draft.add_step(replace(step, reason=Reason.WARM_POOL, why=why, replaces=None))
+        listing.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
     draft.blocked += (
         replace(one, detail=f"for the warm pool: {one.detail}", optional=True)
         for change in changes

@@ -50,7 +50,7 @@ def keep_up(listing: Listing) -> list[Member]:
     deleted = [(member, why) for member, why in victims if _may_delete(listing, member)]
     if deleted:
         rows = tuple(Victim(member.name, why) for member, why in deleted)
-        listing.draft.steps.append(Delete(Reason.WARM_POOL, rows, inferred=False))
+        listing.draft.add_step(Delete(Reason.WARM_POOL, rows, inferred=False))
     return [member for member, _ in deleted]
 
 

@@ -71,7 +71,7 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
         if member := next(fitting, None):
             waiting.remove(member)
             why = f"zone {member.instance.zone} has failed; {step.why}"
-            draft.steps[index] = replace(
+            substitute = replace(
                 step,
                 reason=Reason.ZONE_LOSS,
                 why=why,
@@ -79,6 +79,7 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
                 is_temporary=False,
                 substitute_for=lost.original_of(context, member),
             )
+            draft.replace_step(index, substitute)
 
 
 def _times(context: PlanningContext) -> tuple[datetime, ...]:

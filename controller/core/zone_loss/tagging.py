@@ -24,7 +24,7 @@ def pass_on(context: PlanningContext, draft: PlanDraft) -> None:
         if not (isinstance(step, Create) and step.reason in REPLACEMENTS):
             continue
         if original := originals.get(step.replaces or ""):
-            draft.steps[index] = replace(step, substitute_for=original)
+            draft.replace_step(index, replace(step, substitute_for=original))
 
 
 def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
@@ -52,7 +52,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         for one in context.by_phase.staying
         if one.name in back and not too_many[context.pools[one.name].name] and may_tag(context, one)
     ]
-    draft.steps += steps[:MAX_PER_PASS]
+    draft.add_steps(steps[:MAX_PER_PASS])
 
 
 def _originals(context: PlanningContext) -> dict[str, str]:

@@ -80,7 +80,7 @@ def _delete_set_first(context: Any, draft: Any) -> None:
     if context.observed.exists and fleet_deletion.is_due(
         context.fleet, context.observed, context.now
     ):
-        draft.steps.append(DeleteSet(Reason.TOMBSTONE, "the fleet is deleted"))
+        draft.add_step(DeleteSet(Reason.TOMBSTONE, "the fleet is deleted"))
         return
     _DELETE_FLEET(context, draft)
 
