@@ -17,7 +17,7 @@ from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.companions.planning import with_companions
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.context.plan_draft import PlanDraft
-from controller.core.context.planning_context import build_context
+from controller.core.context.planning_context import Decisions, build_context
 from controller.core.cost.planning import new_record
 from controller.core.disruption import mark_updates, marking, replacement, scale_in_drain
 from controller.core.disruption.outcome import Outcomes
@@ -100,9 +100,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     draft.deleted += removal.deleted
     substituted = marking.substituted(context)
     context = context.with_decisions(
-        remains=removal.remains,
-        replacing=substituted,
-        sources=sources.find_sources(context, substituted),
+        Decisions(removal.remains, substituted, sources.find_sources(context, substituted))
     )
     staying = sorted(context.by_phase.staying + removal.counted, key=lambda member: member.name)
     _change_members(context, draft, staying)
@@ -123,15 +121,16 @@ def observe_context(
     context = serving.with_serving(build_context(fleet, observed, memory, now))
     if not fleet.grows_after_zone_loss or fleet.absent:
         return context
-    return context.with_decisions(lost=find_lost(context))
+    lost = find_lost(context)
+    return replace(context, lost=lost) if lost else context
 
 
 def _change_members(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
     outcomes = Outcomes(context, draft)
-    draft.substituted = tuple(context.replacing)
+    draft.substituted = tuple(context.decisions.replacing)
     warm = listing.open_listing(context, draft)
     scaled, joining = starting.take(warm, staying) if warm else (context, [])
-    apart = {*context.replacing, *_end_substitutes(context, draft)}
+    apart = {*context.decisions.replacing, *_end_substitutes(context, draft)}
     _scale(scaled, draft, [one for one in (*staying, *joining) if one.name not in apart])
     replacement.advance_work(outcomes, staying, partial(plan_assembly.needed_approval, context))
     failed_instances.explain_lack_of_room(context, draft, staying)

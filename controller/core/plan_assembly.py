@@ -91,7 +91,7 @@ def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanD
         stuck=tuple(sorted(pending_deletions.stuck_names(context.memory, context.now))),
         installing=tuple(draft.installing),
         warming=tuple(draft.warming),
-        remains=tuple(member.name for member in context.remains),
+        remains=tuple(member.name for member in context.decisions.remains),
         undecided=tuple(
             one.name
             for one in context.by_phase.staying

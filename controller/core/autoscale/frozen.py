@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import Decisions
 from controller.core.disruption import mark_updates
 from controller.core.disruption.outcome import Outcomes
 from controller.core.lifecycle import extensions, naming
@@ -27,7 +28,7 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
     by_phase = context.by_phase
     remains = tuple(one for one in by_phase.failed if not context.counts(one))
     present = [*by_phase.staying, *(one for one in by_phase.failed if context.counts(one))]
-    context = context.with_decisions(remains=remains, sources=sources.find_sources(context, {}))
+    context = context.with_decisions(Decisions(remains, sources=sources.find_sources(context, {})))
     warm = listing.open_listing(context, draft)
     scaled, joining = starting.take(warm, present) if warm else (context, [])
     for change in () if context.fleet.identity else scaling.scale(scaled, [*present, *joining]):

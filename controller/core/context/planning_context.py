@@ -43,6 +43,8 @@ if TYPE_CHECKING:
 
 _Result = TypeVar("_Result")
 _NAME = attrgetter("name")
+_FACTS = object()
+"""The key of ``facts`` among the results of a context with decisions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,8 +101,26 @@ class Source:
 
 
 @dataclass(frozen=True, slots=True)
+class Decisions:
+    """What early phases of a plan decide, and later ones take as given.
+
+    Attributes:
+        remains: VMs that are off and replaced, but cannot be deleted yet.
+        replacing: VMs in whose place others are created, with the reason.
+        sources: What the new VMs of pools with a rollout are created from, by pool name.
+    """
+
+    remains: tuple[Member, ...] = ()
+    replacing: Mapping[str, Reason] = field(default_factory=dict)
+    sources: Mapping[str, Source] = field(default_factory=dict)
+
+
+UNDECIDED = Decisions()
+
+
+@dataclass(frozen=True, slots=True)
 class PlanningContext:
-    """One fleet at one moment.
+    """One fleet at one moment: the facts, which follow from the input of the plan, and the ``decisions`` made so far.
 
     Attributes:
         fleet: The spec, with the region and zones of its scale set, and the counts in force.
@@ -119,10 +139,8 @@ class PlanningContext:
         adopting: VMs to adopt.
         differences: What the spec asks for and the scale set cannot have.
         unclaimed: VMs that probably belong to the fleet but are not managed.
-        remains: VMs that are off and replaced, but cannot be deleted yet.
-        replacing: VMs in whose place others are created, with the reason.
         lost: VMs that are kept but do not count, because their zone has failed.
-        sources: What the new VMs of pools with a rollout are created from, by pool name.
+        decisions: The only field that is no fact.
     """
 
     fleet: Fleet
@@ -141,36 +159,49 @@ class PlanningContext:
     adopting: tuple[Member, ...] = ()
     differences: tuple[str, ...] = ()
     unclaimed: tuple[Member, ...] = ()
-    remains: tuple[Member, ...] = ()
-    replacing: Mapping[str, Reason] = field(default_factory=dict)
     lost: frozenset[str] = frozenset()
-    sources: Mapping[str, Source] = field(default_factory=dict)
-    results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
-    """What was computed from this context. A changed copy starts without results."""
+    decisions: Decisions = UNDECIDED
+    _results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What was computed from exactly this context. A changed copy starts without results."""
 
-    def cached(self, key: object, compute: Callable[[], _Result]) -> _Result:
-        """Compute a result that depends only on this context and ``key`` once. Callers must not change it."""
-        if key not in self.results:
-            self.results[key] = compute()
-        result: _Result = self.results[key]
+    @property
+    def facts(self) -> PlanningContext:
+        """This context without its decisions."""
+        if self.decisions is UNDECIDED:
+            return self
+        return self.cached_with_decisions(_FACTS, lambda _: replace(self, decisions=UNDECIDED))
+
+    def with_decisions(self, decisions: Decisions) -> PlanningContext:
+        """Return a context with these decisions. It has the same ``facts``, so results that follow from these are kept."""
+        if decisions is self.decisions:
+            return self
+        decided = replace(self, decisions=decisions)
+        decided._results[_FACTS] = self.facts  # noqa: SLF001 -- of this class
+        return decided
+
+    def cached(self, key: object, compute: Callable[[PlanningContext], _Result]) -> _Result:
+        """Compute a result once from the ``facts`` and ``key``, so that no decision outdates it. Callers must not change it."""
+        return self.facts.cached_with_decisions(key, compute)
+
+    def cached_with_decisions(
+        self, key: object, compute: Callable[[PlanningContext], _Result]
+    ) -> _Result:
+        """As ``cached``, but ``compute`` sees the decisions, and is called again for other ones."""
+        if key not in self._results:
+            self._results[key] = compute(self)
+        result: _Result = self._results[key]
         return result
-
-    def with_decisions(self, **decisions: Any) -> PlanningContext:
-        """Return a copy with decisions such as ``remains``, ``replacing`` or ``sources``. Cached results stay as they are."""
-        copy = replace(self, **decisions)
-        copy.results.update(self.results)
-        return copy
 
     def as_wanted(self, pool: Pool) -> Pool:
         """Return a pool with the template and sizes that a scale-in keeps: the earlier ones while the new ones are not proven."""
-        source = self.sources.get(pool.name)
+        source = self.decisions.sources.get(pool.name)
         if source is None or source.earlier is None or not source.prefers_earlier:
             return pool
         return replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
 
     def since(self, member: Member) -> datetime:
         """Return since when a VM that does not certainly serve is known to be so."""
-        return self.cached("since", self._not_serving_since).get(member.name, self.now)
+        return self.cached("since", PlanningContext._not_serving_since).get(member.name, self.now)
 
     def _not_serving_since(self) -> dict[str, datetime]:
         known = {name: moment for name, _, moment in self.memory.not_serving_since}
@@ -244,11 +275,23 @@ class PlanningContext:
 def once_per_context(
     function: Callable[[PlanningContext], _Result],
 ) -> Callable[[PlanningContext], _Result]:
-    """Cache a function that many parts of a plan call with the same context."""
+    """Cache a function of the facts. It gets the context without decisions, in whichever phase it is first called."""
 
     @wraps(function)
     def cached(context: PlanningContext) -> _Result:
-        return context.cached(function, lambda: function(context))
+        return context.cached(function, function)
+
+    return cached
+
+
+def once_per_decisions(
+    function: Callable[[PlanningContext], _Result],
+) -> Callable[[PlanningContext], _Result]:
+    """Cache a function that reads ``context.decisions``."""
+
+    @wraps(function)
+    def cached(context: PlanningContext) -> _Result:
+        return context.cached_with_decisions(function, function)
 
     return cached
 

@@ -114,7 +114,7 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
 
 
 def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
-    apart = {*context.replacing, *context.lost, *draft.above_limit}
+    apart = {*context.decisions.replacing, *context.lost, *draft.above_limit}
     return [*(one for one in context.by_phase.staying if one.name not in apart), *draft.started]
 
 

@@ -254,7 +254,7 @@ def _stuck(
 
 def _is_stuck(context: PlanningContext, member: Member) -> bool:
     candidate = find_candidates(context).get(member.name)
-    if member.name in context.replacing:
+    if member.name in context.decisions.replacing:
         return False
     if member.name not in context.marks and member.name in without_traffic(context.observed):
         return True
@@ -266,7 +266,7 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
     is_young = may_have_broken_template(member, now)
     # A substitute is not one of the desired VMs, so the floor is no lower without it.
     before = found.tags.get(REPLACES)
-    is_successor = before in context.replacing or (is_young and before in context.pools)
+    is_successor = before in context.decisions.replacing or (is_young and before in context.pools)
     is_kept = (
         candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
     )
@@ -309,8 +309,8 @@ def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence
         or not early_deletion.lacks_room(draft.blocked)
     ):
         return 0
-    marked = [one for one in present if one.name in context.replacing]
-    others = [one for one in present if one.name not in context.replacing]
+    marked = [one for one in present if one.name in context.decisions.replacing]
+    others = [one for one in present if one.name not in context.decisions.replacing]
     if not scaling.makes_room(context, others, marked):
         return 0
     return max(1, context.fleet.replicas // early_deletion.ONE_IN)

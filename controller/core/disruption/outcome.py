@@ -60,7 +60,7 @@ class Outcomes:
         """The VMs that were created in place of others, by the names of these."""
         staying = self.context.by_phase.staying
         return self.context.cached(
-            "successors", lambda: {one.instance.tags.get(REPLACES): one.name for one in staying}
+            "successors", lambda _: {vm.instance.tags.get(REPLACES): vm.name for vm in staying}
         )
 
     def carry_out(self, state: DrainState) -> None:

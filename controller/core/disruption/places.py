@@ -212,7 +212,9 @@ def _leaves_gap(context: PlanningContext, one: Candidate) -> bool:
     member, pool = one.member, context.pools[one.member.name]
     if not one.is_scheduled or one.action is not Action.REPLACE:
         return False
-    counts, fullest = context.cached((_leaves_gap, pool.name), lambda: _with_surplus(context, pool))
+    counts, fullest = context.cached(
+        (_leaves_gap, pool.name), lambda facts: _with_surplus(facts, pool)
+    )
     return context.health[member.name] is Answer.YES and (
         counts[context.topology.domain_of(member)] < fullest
     )

@@ -10,7 +10,7 @@ from datetime import timedelta
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from controller.core.context.planning_context import once_per_context
+from controller.core.context.planning_context import Decisions, once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.disruption.order import in_order
@@ -326,10 +326,11 @@ def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell)
 def _trial(context: PlanningContext, pool: Pool, chosen: Sequence[Member]) -> list[Cell]:
     """Return where the planner would create VMs of a pool if these did not count."""
     names = {one.name for one in chosen}
-    trial = context.with_decisions(
+    decisions = Decisions(
         replacing=dict.fromkeys(names, Reason.MISPLACED),
         sources=sources.find_sources(context, names),
     )
+    trial = context.with_decisions(decisions)
     changes = scaling.scale(
         trial, [one for one in context.by_phase.staying if one.name not in names]
     )

@@ -318,7 +318,7 @@ def _without_substitute(
     context: PlanningContext, marked: Sequence[Member], present: Sequence[Member]
 ) -> frozenset[str]:
     """Return the marked VMs whose deletion makes their pool smaller, as that of other surplus VMs does."""
-    leaving = {one.name for one in marked} | set(context.replacing)
+    leaving = {one.name for one in marked} | set(context.decisions.replacing)
     unfilled = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
     unfilled.subtract(context.pools[one.name].name for one in present if one.name not in leaving)
     succeeded = {one.instance.tags.get(REPLACES) for one in present}

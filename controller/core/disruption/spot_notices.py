@@ -76,7 +76,7 @@ def _can_be_replaced(context: PlanningContext, member: Member, *, is_imminent: b
     pool = context.pools[member.name]
     if is_imminent:
         return not is_switched_off(context, pool)
-    present, replaced = context.cached((_staying, pool.name), lambda: _staying(context, pool))
+    present, replaced = context.cached((_staying, pool.name), lambda facts: _staying(facts, pool))
     if context.fleet.scale_in.deallocates and len(present - replaced) > pool.replicas:
         # The lower count would let it be deleted before its successor has served.
         return any(

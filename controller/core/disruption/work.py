@@ -54,9 +54,9 @@ def is_overdue(context: PlanningContext, mark: Mark) -> bool:
 def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
     """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
 
-    def find() -> bool:
-        members = context.members_of(pool, context.by_phase.staying)
-        return any(found.instance.tags.get(tags.REPLACES) in context.pools for found in members)
+    def find(facts: PlanningContext) -> bool:
+        members = facts.members_of(pool, facts.by_phase.staying)
+        return any(found.instance.tags.get(tags.REPLACES) in facts.pools for found in members)
 
     return context.cached((has_substitutes, pool.name), find)
 

@@ -113,10 +113,10 @@ def explain_lack_of_room(
     context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]
 ) -> None:
     """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
-    if not context.remains or not early_deletion.lacks_room(draft.blocked):
+    if not context.decisions.remains or not early_deletion.lacks_room(draft.blocked):
         return
     ends = dict(_ends_of_holds(context, draft))
-    held = [one for one in context.remains if one.name in ends]
+    held = [one for one in context.decisions.remains if one.name in ends]
     if not held or not scaling.makes_room(context, staying, held):
         return
     advice = (
@@ -131,7 +131,7 @@ def explain_lack_of_room(
 
 def _ends_of_holds(context: PlanningContext, draft: PlanDraft) -> Iterator[tuple[str, datetime]]:
     """Yield the name of each deallocated VM that Evenkeel holds after this plan, and until when."""
-    for member in context.remains:
+    for member in context.decisions.remains:
         until = member.hold.until if member.hold else None
         if _has_our_hold(member) and until and until > context.now:
             yield member.name, until

@@ -48,7 +48,7 @@ def creations(
     for pool, choices in placed:
         replaced = [
             member
-            for member in (*deleted, *context.remains)
+            for member in (*deleted, *context.decisions.remains)
             if context.pools[member.name] is pool and member.name in failed
         ]
         marked = _without_successor(context, pool)
@@ -72,7 +72,7 @@ def _additions(
 ) -> list[Create]:
     """The usual case, as ``_create`` but faster: VMs from the template of the spec that replace none."""
     places = {cell: _place(context, cell) for cell in {one.cell for one in choices}}
-    image_version = context.sources.get(pool.name, _FROM_SPEC).image_version
+    image_version = context.decisions.sources.get(pool.name, _FROM_SPEC).image_version
     steps = []
     # ``choices`` must come first, so that no name is skipped at their end.
     for one, (name, retry) in zip(choices, names, strict=False):
@@ -106,23 +106,25 @@ def _place(context: PlanningContext, cell: Cell) -> tuple[str | None, int | None
 
 def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
     """Return how many more VMs of a pool are being replaced than were created in place of one that still exists."""
-    if not context.replacing:
+    if not context.decisions.replacing:
         return 0
     members = context.members_of(pool, context.by_phase.staying)
     names = {member.name for member in members}
     substitutes = sum(member.instance.tags.get(REPLACES) in names for member in members)
-    return max(0, len(names & context.replacing.keys()) - substitutes)
+    return max(0, len(names & context.decisions.replacing.keys()) - substitutes)
 
 
 def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
     """Return the VMs that are being replaced and for which no other was created yet."""
     # If a substitute is replaced too, the new VM must name the VM that waits for it.
-    remaining = (one for one in context.by_phase.staying if one.name not in context.replacing)
+    remaining = (
+        one for one in context.by_phase.staying if one.name not in context.decisions.replacing
+    )
     replaced = {member.instance.tags.get(REPLACES) for member in remaining}
     return [
         member
         for member in context.members_of(pool, context.by_phase.staying)
-        if member.name in context.replacing and member.name not in replaced
+        if member.name in context.decisions.replacing and member.name not in replaced
     ]
 
 
@@ -199,12 +201,14 @@ def _replaced_by(choice: PlacementChoice, replaced: list[Member]) -> Member:
 
 
 def _reason(context: PlanningContext, replaced: Member) -> Reason:
-    return context.replacing.get(replaced.name) or failed_instances.reason_of(context, replaced)
+    return context.decisions.replacing.get(replaced.name) or failed_instances.reason_of(
+        context, replaced
+    )
 
 
 def _stays(context: PlanningContext, member: Member) -> bool:
     """Whether a VM gets a substitute only for the time of a restart or another operation."""
-    mark = context.marks.get(member.name) if member.name in context.replacing else None
+    mark = context.marks.get(member.name) if member.name in context.decisions.replacing else None
     return mark is not None and mark.action is not Action.REPLACE
 
 
@@ -216,7 +220,7 @@ def _create(
     replaced: Member | None,
 ) -> Create:
     zone, fault_domain = _place(context, choice.cell)
-    source = context.sources.get(pool.name, _FROM_SPEC)
+    source = context.decisions.sources.get(pool.name, _FROM_SPEC)
     earlier = source.earlier if choice.is_earlier else None
     return Create(
         name[0],

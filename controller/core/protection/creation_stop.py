@@ -57,5 +57,5 @@ def overshoot_words(context: PlanningContext) -> str:
 
 
 def _failed_creations(context: PlanningContext) -> int:
-    phases = [classify(member.instance, context.now) for member in context.remains]
+    phases = [classify(member.instance, context.now) for member in context.decisions.remains]
     return phases.count(Phase.FAILED_CREATE)

@@ -47,7 +47,7 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
     if created_from(wanted.template, member.fingerprint):
         return Action.REPLACE
     key = (action_for, id(wanted.template), pool.name, member.fingerprint, member.instance.size)
-    is_possible = context.cached(key, lambda: _is_possible(context, wanted, member))
+    is_possible = context.cached(key, lambda facts: _is_possible(facts, wanted, member))
     # Extensions need a running VM.
     if is_possible and classify(member.instance, context.now) is not Phase.FAILED:
         return Action.UPDATE

@@ -53,7 +53,7 @@ def good_version(context: PlanningContext, progress: Progress) -> PoolVersion | 
     """Return the template and sizes that were proven before those of the spec; None if they are unknown."""
     known = context.observed.versions
     return context.cached(
-        (good_version, progress.good), lambda: versions.find_version(known, progress.good)
+        (good_version, progress.good), lambda _: versions.find_version(known, progress.good)
     )
 
 
@@ -67,24 +67,30 @@ def wanted_version(context: PlanningContext, pool: Pool, progress: Progress) -> 
 def staying(context: PlanningContext, pool: Pool) -> Sequence[Member]:
     """Return the VMs of a pool that are neither being deleted nor have failed or been evicted."""
     return context.cached(
-        (staying, pool.name), lambda: context.members_of(pool, context.by_phase.staying)
+        (staying, pool.name), lambda facts: facts.members_of(pool, facts.by_phase.staying)
     )
 
 
 def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that the rollout, or the rollback, changes."""
 
-    def find() -> Sequence[Member]:
-        wanted, members = wanted_version(context, pool, progress), staying(context, pool)
+    def find(facts: PlanningContext) -> Sequence[Member]:
+        wanted, members = wanted_version(facts, pool, progress), staying(facts, pool)
         if wanted is None:
-            return [one for one in members if is_updated(pool, one) or _is_half_changed(pool, one)]
+            return [
+                member
+                for member in members
+                if is_updated(pool, member) or _is_half_changed(pool, member)
+            ]
         differing = (
-            one
-            for one in members
-            if one.owned
-            and (is_outdated(wanted, one, progress.oldest) or _has_other_image(one, progress))
+            member
+            for member in members
+            if member.owned
+            and (is_outdated(wanted, member, progress.oldest) or _has_other_image(member, progress))
         )
-        return [one for one in differing if not _is_only_reported(context, pool, progress, one)]
+        return [
+            member for member in differing if not _is_only_reported(facts, pool, progress, member)
+        ]
 
     return context.cached((outdated, *identity(pool, progress)), find)
 
@@ -130,14 +136,14 @@ def _is_only_reported(
 def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that surely have the template and sizes that they should have."""
 
-    def find() -> Sequence[Member]:
-        wanted, members = wanted_version(context, pool, progress), staying(context, pool)
+    def find(facts: PlanningContext) -> Sequence[Member]:
+        wanted, members = wanted_version(facts, pool, progress), staying(facts, pool)
         return [
-            one
-            for one in members
+            member
+            for member in members
             if wanted
-            and is_updated(wanted, one, progress.oldest)
-            and not _has_other_image(one, progress)
+            and is_updated(wanted, member, progress.oldest)
+            and not _has_other_image(member, progress)
         ]
 
     return context.cached((updated, *identity(pool, progress)), find)

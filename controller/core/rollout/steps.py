@@ -90,13 +90,13 @@ def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 def _reachable(context: PlanningContext, pool: Pool) -> int:
     """Return how many VMs a pool can have: its replicas, without those for which Azure has no quota or capacity."""
 
-    def count() -> int:
-        present = len(members.staying(context, pool)) + len(
-            context.members_of(pool, context.by_phase.deleting)
+    def count(facts: PlanningContext) -> int:
+        present = len(members.staying(facts, pool)) + len(
+            facts.members_of(pool, facts.by_phase.deleting)
         )
         if present >= pool.replicas:
             return pool.replicas
-        changes = scaling.scale(context, context.by_phase.staying)
+        changes = scaling.scale(facts, facts.by_phase.staying)
         blocked = (one for change in changes if change.pool is pool for one in change.blocked)
         return max(present, pool.replicas - sum(one.reason in _NO_ROOM for one in blocked))
 
@@ -112,7 +112,7 @@ def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
     """Return the outdated VMs without which the rollout ends, with the reason: most are protected or switched off."""
     key = (skipped, *members.identity(pool, progress))
-    return context.cached(key, lambda: _skipped(context, pool, progress))
+    return context.cached(key, lambda facts: _skipped(facts, pool, progress))
 
 
 def _skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:

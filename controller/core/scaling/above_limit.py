@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.context.planning_context import once_per_context
+from controller.core.context.planning_context import once_per_decisions
 from controller.core.cost.planning import allowance
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -29,10 +29,10 @@ if TYPE_CHECKING:
     from controller.core.scaling.victims import DeletionGuard
 
 
-@once_per_context
+@once_per_decisions
 def find(context: PlanningContext) -> Mapping[str, Member]:
     """Return the VMs that the limits do not allow to stay, by name, each with the VM that stays in its place."""
-    apart = {*context.replacing, *context.lost}
+    apart = {*context.decisions.replacing, *context.lost}
     counted = {one.name: one for one in context.by_phase.staying if one.name not in apart}
     pairs = dict(_pairs(context, counted))
     found: dict[str, Member] = {}
@@ -101,7 +101,10 @@ def _undecided(
     context: PlanningContext, leaving: Mapping[str, Member]
 ) -> Iterator[tuple[str, DeletionBlocker]]:
     """Yield the VMs that may fit: a price or another fleet is unknown. They are kept, but not recorded as allowed."""
-    apart, staying = {*context.replacing, *context.lost, *leaving}, context.by_phase.staying
+    apart, staying = (
+        {*context.decisions.replacing, *context.lost, *leaving},
+        context.by_phase.staying,
+    )
     others = [one for one in staying if one.name not in apart]
     allowed = allowance(context, others)
     for pool in context.fleet.pools:
@@ -118,7 +121,7 @@ def _undecided(
 def _floor(context: PlanningContext, leaving: Mapping[str, Member]) -> DeletionGuard:
     """Return the rule that as many VMs of a pool serve as the limits allow."""
     present = [one for one in context.by_phase.staying if one.name not in context.lost]
-    apart = {*context.replacing, *leaving}
+    apart = {*context.decisions.replacing, *leaving}
     allowed = allowance(context, (one for one in present if one.name not in apart))
     desired: dict[str | None, int] = {
         one.name: allowed.count(one.name) for one in context.fleet.pools

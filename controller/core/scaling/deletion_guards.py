@@ -29,7 +29,7 @@ def for_scale_in(
     replaced = [
         one
         for one in context.by_phase.staying
-        if one.name in context.replacing and one.name not in counted
+        if one.name in context.decisions.replacing and one.name not in counted
     ]
     present = (*staying, *replaced)
     guards: tuple[DeletionGuard, ...] = (

@@ -35,7 +35,9 @@ class LastProven:
 
 def guards(context: PlanningContext) -> list[LastProven]:
     """Return the rule of each pool with a rollout in its steps, unless the spec names the VMs to delete."""
-    sources = (context.sources.get(pool.name) for pool in context.fleet.pools if pool.replicas)
+    sources = (
+        context.decisions.sources.get(pool.name) for pool in context.fleet.pools if pool.replicas
+    )
     return [
         LastProven(one.proven)
         for one in sources

@@ -348,7 +348,7 @@ def _requested_before(context: PlanningContext) -> frozenset[str]:
 
 def _grow(current: _Round, pool: Pool, units: int) -> PoolChange:
     """Create VMs, with the last proven template beyond what the step of a rollout allows."""
-    source = current.context.sources.get(pool.name)
+    source = current.context.decisions.sources.get(pool.name)
     allowed = units if source is None or source.allowed is None else min(units, source.allowed)
     if source is None or allowed == units:
         return _create(current, pool, pool, units)
@@ -409,9 +409,11 @@ def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[Placement
     """Return the distribution of a pool, with the VMs that were placed ``before``."""
     context = current.context
     layout = context.layout(pool, current.staying, current.others(pool))
-    if context.replacing:
+    if context.decisions.replacing:
         # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
-        replaced = (one for one in context.by_phase.staying if one.name in context.replacing)
+        replaced = (
+            one for one in context.by_phase.staying if one.name in context.decisions.replacing
+        )
         layout = replace(
             layout,
             active=Counter(layout.active) + context.domains(context.members_of(pool, replaced)),

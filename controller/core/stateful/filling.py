@@ -61,7 +61,7 @@ def _vacancies(
 ) -> Iterator[_Vacancy]:
     vacant = vacant_slots(context.fleet, context.observed)
     for pool in pools:
-        source = context.sources.get(pool.name)
+        source = context.decisions.sources.get(pool.name)
         for index, slot in enumerate(one for one in vacant if one.pool == pool.name):
             version = pool
             if source and source.allowed is not None and index >= source.allowed:

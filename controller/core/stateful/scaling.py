@@ -84,7 +84,7 @@ def _above_replicas(
 
 def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
     """Say which slots wait for a VM that does not count. Elsewhere such a VM is replaced while it still exists."""
-    kept = {one.name for one in context.remains}
+    kept = {one.name for one in context.decisions.remains}
     draft.blocked = [
         replace(one, optional=False) if one.instance in kept else one for one in draft.blocked
     ]

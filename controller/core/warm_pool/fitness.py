@@ -58,14 +58,17 @@ def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str |
 
 def is_kept(context: PlanningContext, member: Member) -> bool:
     """Whether a VM was deallocated to keep its disks."""
-    entries = context.cached(is_kept, lambda: record.read_entries(context.observed))
+    entries = context.cached(is_kept, lambda facts: record.read_entries(facts.observed))
     entry = entries.get(serial_of(member.name) or 0)
     return entry is not None and entry.is_kept
 
 
 def _is_current(context: PlanningContext, pool: Pool, member: Member) -> bool:
     """Whether a new VM could get the template of this one: that of the spec, or during a rollout the last proven one."""
-    source, progress = context.sources.get(pool.name), advance.advance(context).get(pool.name)
+    source, progress = (
+        context.decisions.sources.get(pool.name),
+        advance.advance(context).get(pool.name),
+    )
     if source is None or source.allowed is None:
         return not members.is_outdated(pool, member, progress.oldest if progress else 0)
     if source.earlier is None:
@@ -95,7 +98,7 @@ def is_rolling(context: PlanningContext, pool: Pool) -> bool:
 
 def _is_empty(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
-    source = context.sources.get(pool.name)
+    source = context.decisions.sources.get(pool.name)
     if pool.replicas or source is None or source.allowed is not None:
         return False
     warm = (one for one in context.observed.warm if (one.pool or "") == pool.name)

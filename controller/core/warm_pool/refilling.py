@@ -156,7 +156,7 @@ def _is_quiet(listing: Listing, pool: Pool) -> bool:
         or listing.joining
         or by_phase.creating
         or by_phase.deleting
-        or context.replacing
+        or context.decisions.replacing
     )
     if is_changing or is_busy or not context.observed.exists or len(members) != pool.replicas:
         return False

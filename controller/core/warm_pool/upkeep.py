@@ -80,7 +80,7 @@ def _keeps_disks(listing: Listing, member: Member) -> bool:
 def _for_room(listing: Listing) -> dict[str, str]:
     """Return one deallocated VM if a replacement waits for the quota or the address that it may use."""
     context, draft = listing.context, listing.draft
-    is_waiting = bool(context.replacing) and early_deletion.lacks_room(draft.blocked)
+    is_waiting = bool(context.decisions.replacing) and early_deletion.lacks_room(draft.blocked)
     is_changing = any(placed.choices for _, placed in draft.placed)
     if not is_waiting or is_changing or context.by_phase.creating or context.by_phase.deleting:
         return {}

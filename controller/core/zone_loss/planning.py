@@ -36,7 +36,8 @@ def without_suspect_zone(context: PlanningContext) -> PlanningContext:
         if one.name.lower() not in named
     }
     eligible = tuple(zone for zone in topology.eligible if zone != suspect)
-    return context.with_decisions(
+    return replace(
+        context,
         topology=replace(topology, eligible=eligible),
         blockers=DeletionBlockers({**kept, **context.blockers.by_name}),
     )

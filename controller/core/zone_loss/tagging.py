@@ -37,7 +37,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     if not back or context.lost:
         return
     # Under a cost limit, the room may be that of a VM whose replacement is withdrawn later.
-    if context.replacing and draft.limited_pools:
+    if context.decisions.replacing and draft.limited_pools:
         return
     # A list that lacks VMs shows room that the pool does not have.
     is_known = context.memory.all_known_below is not None
