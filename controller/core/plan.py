@@ -1,12 +1,13 @@
 """Plans one fleet: from its spec, an observation, the controller's memory and the time to a list of steps.
 
-The order of decisions: the scale set, adoption, failed VMs, scale-in and scale-out of each pool, replacements, drains, extensions,
-warm pools, orphaned resources. The planner has no side effects.
+``plan`` determines the mode of the fleet, and runs the rows of ``PHASES`` for that mode from top to bottom. Each phase reads the
+context, and adds to the draft. The planner has no side effects.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from enum import Flag, auto
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -17,97 +18,99 @@ from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.companions.planning import with_companions
 from controller.core.context import failed_deletions, pending_deletions
 from controller.core.context.plan_draft import PlanDraft
-from controller.core.context.planning_context import Decisions, build_context
-from controller.core.cost.planning import new_record
-from controller.core.disruption import mark_updates, marking, replacement, scale_in_drain
+from controller.core.context.planning_context import build_context
+from controller.core.cost import planning as cost
+from controller.core.disruption import (
+    mark_updates,
+    marking,
+    quarantine,
+    replacement,
+    scale_in_drain,
+)
 from controller.core.disruption.outcome import Outcomes
-from controller.core.disruption.quarantine import advance
 from controller.core.lifecycle import (
     adoption,
     drift,
     extensions,
     failed_instances,
+    gone_hooks,
     naming,
     naming_record,
     pool_changes,
+    scale_set,
     serving,
 )
-from controller.core.lifecycle.gone_hooks import clean_up
-from controller.core.migration.planning import migrate
-from controller.core.model import tag_values
-from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, EnsureSet, Plan
-from controller.core.model.tags import COST, MIGRATION, QUARANTINE
-from controller.core.placement import network_preflight, subnet_choice
-from controller.core.protection import admission, suspension, takeover
+from controller.core.migration import planning as migration
+from controller.core.placement import subnet_choice
+from controller.core.plan_assembly import needed_approval
+from controller.core.protection import admission, takeover
 from controller.core.protection.limits import is_observe_only
-from controller.core.protection.locks import creation_lock
 from controller.core.rollout import member_tags, sources, versions
 from controller.core.scaling import above_limit, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
-from controller.core.warm_pool import listing, starting
 from controller.core.warm_pool import planning as warm_pools
+from controller.core.warm_pool import starting
 from controller.core.zone_loss import planning as zone_loss
-from controller.core.zone_loss import spare
+from controller.core.zone_loss import spare, tagging
 from controller.core.zone_loss.lost import find_lost
-from controller.core.zone_loss.tagging import remove_tags
-from controller.spec.values import Process
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Callable
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member, Memory, Observed
+    from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
+
+
+class Mode(Flag):
+    """What a plan may do. A plan has one mode; a phase runs in one or several."""
+
+    BLOCKED = auto()
+    """Nothing: the scale set is another controller's or does not fit the spec, or a second fleet is not approved."""
+    FROZEN = auto()
+    """Only grow autoscaled pools, because a newer spec is not accepted."""
+    OBSERVE_ONLY = auto()
+    """Only report, because the fleet is suspended or no longer managed."""
+    DELETING = auto()
+    """Delete the fleet."""
+    NORMAL = auto()
+    """Make the fleet match its spec."""
+    ANY = BLOCKED | FROZEN | OBSERVE_ONLY | DELETING | NORMAL
+
+
+@dataclass(frozen=True, slots=True)
+class PlanPhase:
+    """A row of ``PHASES``. It runs in these ``modes``, if it ``applies`` to the fleet."""
+
+    name: str
+    modes: Mode
+    run: Callable[[PlanningContext, PlanDraft], None]
+    applies: Callable[[PlanningContext], bool] = lambda _: True
 
 
 def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Plan:
     """Decide what to change in one fleet, with a reason for each step. Never raises for a valid spec."""
     context = observe_context(fleet, observed, memory, now)
     obstacle = (
-        _unsupported(context)
+        scale_set.refusal(context)
         or naming_record.refusal(fleet, observed)
         or takeover.block(fleet, observed, now)
         or without_spec.block(fleet, observed)
         or refusals.refusal(context)
     )
-    if obstacle:
-        return _finish(context, PlanDraft(blocked=[obstacle]))
-    draft = PlanDraft()
-    if fleet.is_frozen and not is_observe_only(fleet):
-        frozen.only_grow(context, draft)
-        _record_cost(context, draft)
-        _migrate(context, draft, acts=False)
-        return _finish(context, draft)
-    fleet_deletion.cancel_deletion(context, draft)
-    if is_observe_only(fleet):
-        draft.drift = () if fleet.absent else drift.find_drift(context)
-        _migrate(context, draft, acts=False)
-        return _finish(context, draft)
-    draft.blocked += pending_deletions.stuck_deletions(context)
-    if fleet.absent:
-        fleet_deletion.delete_fleet(context, draft)
-        _clean_up(context, draft)
-        _migrate(context, draft, acts=False)
-        return _finish(context, draft)
-    _ensure_set(context, draft)
-    adoption.adopt(context, draft)
-    removal = failed_instances.remove(context)
-    draft.add_steps(removal.steps)
-    draft.blocked += removal.blocked
-    draft.deleted += removal.deleted
-    substituted = marking.substituted(context)
-    context = context.with_decisions(
-        Decisions(removal.remains, substituted, sources.find_sources(context, substituted))
+    mode = Mode.BLOCKED if obstacle else _mode_of(fleet)
+    draft = PlanDraft(blocked=[obstacle] if obstacle else [])
+    for phase in PHASES:
+        if mode in phase.modes and phase.applies(context):
+            phase.run(context, draft)
+            context = context.with_decisions(draft.decisions)
+    finished = with_companions(context, plan_assembly.finish(context, draft))
+    return replace(
+        finished, hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps)
     )
-    staying = sorted(context.by_phase.staying + removal.counted, key=lambda member: member.name)
-    _change_members(context, draft, staying)
-    _record_cost(context, draft)
-    _clean_up(context, draft)
-    _migrate(context, draft, acts=True)
-    return _finish(context, draft)
 
 
 def observe_context(
@@ -125,137 +128,183 @@ def observe_context(
     return replace(context, lost=lost) if lost else context
 
 
-def _change_members(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+def _mode_of(fleet: Fleet) -> Mode:
+    if is_observe_only(fleet):
+        return Mode.OBSERVE_ONLY
+    if fleet.is_frozen:
+        return Mode.FROZEN
+    return Mode.DELETING if fleet.absent else Mode.NORMAL
+
+
+# The phases that join several features. All others are functions of their feature.
+
+
+def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    """Return the VMs that the scaling compares with the replicas."""
+    apart = {*context.decisions.replacing, *draft.above_limit}
+    return [member for member in (*draft.active, *draft.started) if member.name not in apart]
+
+
+def _scale_slots(context: PlanningContext, draft: PlanDraft) -> None:
+    slot_scaling.scale(starting.with_started(context, draft), draft, _counted(context, draft))
+
+
+def _scale_pools(context: PlanningContext, draft: PlanDraft) -> None:
+    counted = [member for member in _counted(context, draft) if member.name not in context.lost]
+    context = zone_loss.without_suspect_zone(starting.with_started(context, draft))
+    scaling.add_changes(context, draft, counted)
+    admission.limit_creations(context, draft)
+    naming.add_creations(context, draft)
+
+
+def _continue_disruptions(context: PlanningContext, draft: PlanDraft) -> None:
     outcomes = Outcomes(context, draft)
-    draft.substituted = tuple(context.decisions.replacing)
-    warm = listing.open_listing(context, draft)
-    scaled, joining = starting.take(warm, staying) if warm else (context, [])
-    apart = {*context.decisions.replacing, *_end_substitutes(context, draft)}
-    _scale(scaled, draft, [one for one in (*staying, *joining) if one.name not in apart])
-    replacement.advance_work(outcomes, staying, partial(plan_assembly.needed_approval, context))
-    failed_instances.explain_lack_of_room(context, draft, staying)
-    failed_instances.end_holds(context, draft)
-    adoption.remove_surplus_tags(context, draft)
-    pool_changes.tag_members(context, draft)
+    replacement.advance_work(outcomes, draft.active, partial(needed_approval, context))
+
+
+def _empty_removed_pools(context: PlanningContext, draft: PlanDraft) -> None:
     for_quarantine = pool_changes.remove_members(
         context,
         draft,
-        approval=plan_assembly.needed_approval(context, draft),
-        early=partial(scaling.removed_early, context, staying),
+        approval=needed_approval(context, draft),
+        early=partial(scaling.removed_early, context, draft.active),
     )
-    scale_in_drain.drain_for_quarantine(outcomes, for_quarantine)
-    scale_in_drain.drain_first(outcomes, plan_assembly.needed_approval(context, draft))
-    mark_updates.update_marks(outcomes)
-    _quarantine(context, draft)
-    admission.ask_voters(context, draft)
-    extensions.install(context, draft)
-    member_tags.update_tags(context, draft)
-    _keep_substitutes(context, draft)
-    draft.drift = drift.find_drift(context)
-    if warm:
-        warm_pools.finish(warm, plan_assembly.needed_approval(context, draft))
-    orphan_deletion.plan_cleanup(context, draft)
+    scale_in_drain.drain_for_quarantine(Outcomes(context, draft), for_quarantine)
 
 
-def _end_substitutes(context: PlanningContext, draft: PlanDraft) -> Collection[str]:
-    """Delete the substitutes that a cost limit has no room for, and return the names of all of them."""
-    if context.observed.costs is None or context.fleet.identity:
-        return ()
-    above_limit.delete(context, draft)
-    draft.above_limit = tuple(above_limit.find(context))
-    return draft.above_limit
+def _drain_before_deletion(context: PlanningContext, draft: PlanDraft) -> None:
+    scale_in_drain.drain_first(Outcomes(context, draft), needed_approval(context, draft))
 
 
-def _keep_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
-    if context.fleet.grows_after_zone_loss:
-        remove_tags(context, draft)
+def _refill_warm_pools(context: PlanningContext, draft: PlanDraft) -> None:
+    if draft.warm_pool:
+        warm_pools.finish(draft.warm_pool, needed_approval(context, draft))
 
 
-def _record_cost(context: PlanningContext, draft: PlanDraft) -> None:
-    scale_set = context.observed.scale_set
-    if not (context.observed.costs or (scale_set and COST in scale_set.tags)):
-        return
-    if (text := new_record(context, draft)) != tag_values.read(context.observed, COST):
-        draft.records[COST] = text
-
-
-def _clean_up(context: PlanningContext, draft: PlanDraft) -> None:
-    if context.fleet.gone_hooks:
-        clean_up(context, draft)
-
-
-def _quarantine(context: PlanningContext, draft: PlanDraft) -> None:
-    scale_set = context.observed.scale_set
-    if scale_set and QUARANTINE in scale_set.tags:
-        advance(context, draft)
-
-
-def _migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool) -> None:
-    scale_set = context.observed.scale_set
-    if context.fleet.migration or (scale_set and MIGRATION in scale_set.tags):
-        migrate(context, draft, acts=acts)
-
-
-def _finish(context: PlanningContext, draft: PlanDraft) -> Plan:
-    failed_deletions.postpone(context, draft)
-    if any(pool.spare for pool in context.fleet.pools):
-        draft.notes += spare.notes(context, draft)
-    if any(pool.subnets for pool in context.fleet.pools):
-        subnet_choice.choose(context, draft)
-    finished = with_companions(context, plan_assembly.finish(context, draft))
-    return replace(
-        finished, hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps)
-    )
-
-
-def _unsupported(context: PlanningContext) -> Blocked | None:
-    scale_set = context.observed.scale_set
-    if scale_set is not None and not scale_set.flexible:
-        detail = (
-            f"scale set {context.fleet.ref.name} has Uniform orchestration, which cannot be changed; "
-            "use another name in spec.azure.scaleSet"
-        )
-        return Blocked(Prevented.UNIFORM_SET, detail)
-    return None
-
-
-def _ensure_set(context: PlanningContext, draft: PlanDraft) -> None:
-    # Azure would reject the scale set for the same reasons as the VMs; the plan reports those with the VMs.
-    if context.observed.exists or creation_lock(context.fleet.ref, context.observed.locks):
-        return
-    if network_preflight.blocks_all_pools(context):
-        return
-    if suspension.active(context.fleet, Process.CREATE, context.now):
-        return
-    where = context.fleet.placement
-    why = f"scale set {context.fleet.ref.name} does not exist in {context.fleet.ref.resource_group}"
-    draft.add_step(EnsureSet(Reason.SET_MISSING, why, where.zones, where.fault_domains))
-
-
-def _scale(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
-    """Add the steps that bring each pool to its replicas, deletions before creations."""
-    if context.fleet.identity:
-        slot_scaling.scale(context, draft, staying)
-        return
-    if not context.fleet.grows_after_zone_loss:
-        _scale_pools(context, draft, staying)
-        return
-    counted = [one for one in staying if one.name not in context.lost]
-    _scale_pools(zone_loss.without_suspect_zone(context), draft, counted)
-    zone_loss.finish(context, draft)
-
-
-def _scale_pools(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
-    for change in scaling.scale(context, staying):
-        draft.blocked += change.blocked
-        draft.reachable += change.reachable
-        if any(one.reason is Prevented.COST_LIMIT for one in change.blocked):
-            draft.limited_pools.add(change.pool.name)
-        if change.victims:
-            draft.add_step(Delete(Reason.SCALE_IN, change.victims, inferred=False))
-            draft.explicit += change.victims
-            draft.deleted += change.deleted
-        if change.placed:
-            draft.placed.append((change.pool, change.placed))
-    admission.limit_creations(context, draft)
-    naming.add_creations(context, draft)
+PHASES = (
+    # --- The fleet as a whole ---
+    PlanPhase("grow a frozen fleet", Mode.FROZEN, frozen.only_grow),
+    PlanPhase(
+        "cancel a deletion that the spec no longer asks for",
+        Mode.OBSERVE_ONLY | Mode.DELETING | Mode.NORMAL,
+        fleet_deletion.cancel_deletion,
+    ),
+    PlanPhase(
+        "report stuck deletions", Mode.DELETING | Mode.NORMAL, pending_deletions.report_stuck
+    ),
+    # After stuck deletions: it announces the deletion of the scale set only if nothing is blocked.
+    PlanPhase("delete the fleet", Mode.DELETING, fleet_deletion.delete_fleet),
+    PlanPhase("create the scale set", Mode.NORMAL, scale_set.ensure),
+    # --- Which VMs count, and what new ones are made from ---
+    PlanPhase("adopt VMs", Mode.NORMAL, adoption.adopt),
+    PlanPhase("delete failed and evicted VMs", Mode.NORMAL, failed_instances.plan_removal),
+    PlanPhase("choose the VMs that get substitutes", Mode.NORMAL, marking.choose_substituted),
+    # After the substitutes: a VM that is being replaced does not use up the step of a rollout.
+    PlanPhase("choose the templates of new VMs", Mode.NORMAL, sources.choose_sources),
+    # After failed VMs and templates: it needs the number of missing VMs, and the template that they may have.
+    PlanPhase("start warm VMs", Mode.NORMAL, starting.start_warm_vms),
+    # After the substitutes: a VM that is being replaced does not count against the limit.
+    PlanPhase(
+        "delete substitutes above a cost limit",
+        Mode.NORMAL,
+        above_limit.delete,
+        applies=above_limit.applies,
+    ),
+    # --- Scaling: after all of the above, which decide what is compared with the replicas ---
+    PlanPhase(
+        "scale slots",
+        Mode.NORMAL,
+        _scale_slots,
+        applies=lambda context: bool(context.fleet.identity),
+    ),
+    PlanPhase(
+        "scale pools", Mode.NORMAL, _scale_pools, applies=lambda context: not context.fleet.identity
+    ),
+    # After scaling: it assigns the creations to the lost VMs.
+    PlanPhase(
+        "name the substitutes for a failed zone",
+        Mode.NORMAL,
+        zone_loss.finish,
+        applies=zone_loss.applies,
+    ),
+    # --- Work on single VMs ---
+    # After scaling: VMs that the scale-in deletes do not count as serving, and get no other work.
+    PlanPhase("continue replacements, repairs and restarts", Mode.NORMAL, _continue_disruptions),
+    # After scaling: it adds advice to the blocked creations.
+    PlanPhase(
+        "explain that held VMs use up the room", Mode.NORMAL, failed_instances.explain_lack_of_room
+    ),
+    # These three come after scaling and replacements, so that they tag no VM which those delete.
+    PlanPhase("end the holds of VMs that run again", Mode.NORMAL, failed_instances.end_holds),
+    PlanPhase(
+        "untag adopted VMs that are no longer surplus", Mode.NORMAL, adoption.remove_surplus_tags
+    ),
+    PlanPhase("tag VMs with their pools", Mode.NORMAL, pool_changes.tag_members),
+    # After scaling and replacements: a quorum fleet loses no voter while those take another out of service.
+    PlanPhase("delete the VMs of removed pools", Mode.NORMAL, _empty_removed_pools),
+    # After the scale-in and removed pools: it withdraws their deletions of VMs that are not drained yet.
+    PlanPhase("drain VMs before their deletion", Mode.NORMAL, _drain_before_deletion),
+    # After replacements and drains: it stores their marks, and ends those that no phase has continued.
+    PlanPhase("begin new disruptions and record all", Mode.NORMAL, mark_updates.update_marks),
+    # After replacements, which put failed VMs into its record, and after the marks: their stages tell which drains are over.
+    PlanPhase(
+        "begin and end quarantines", Mode.NORMAL, quarantine.advance, applies=quarantine.is_in_use
+    ),
+    # After the deletions of members: the plan does not wait for a voter that it deletes.
+    PlanPhase("ask whether new voters are admitted", Mode.NORMAL, admission.ask_voters),
+    # After deletions and restarts: their VMs get no extension.
+    PlanPhase("install extensions", Mode.NORMAL, extensions.install),
+    # These two come after the other changes of members, and leave out each VM that has a step already.
+    PlanPhase("apply spec.tags", Mode.NORMAL, member_tags.update_tags),
+    PlanPhase(
+        "untag substitutes that stay for good",
+        Mode.NORMAL,
+        tagging.remove_tags,
+        applies=lambda context: context.fleet.grows_after_zone_loss,
+    ),
+    PlanPhase("report drift", Mode.OBSERVE_ONLY | Mode.NORMAL, drift.report),
+    # After drains and marks: it deallocates VMs that the scale-in would delete now, and adds to the marks.
+    PlanPhase("refill warm pools", Mode.NORMAL, _refill_warm_pools),
+    # --- What follows from the steps so far ---
+    # After failed VMs and repairs: it gets what they leave of the limit on deletions that no spec asks for.
+    PlanPhase("delete orphaned resources", Mode.NORMAL, orphan_deletion.plan_cleanup),
+    # After scaling: the record includes the VMs that are created or started.
+    PlanPhase(
+        "record what the cost limits allow",
+        Mode.FROZEN | Mode.NORMAL,
+        cost.update_record,
+        applies=cost.is_in_use,
+    ),
+    # After the deletion of the fleet: it withdraws that of the scale set until the last hook has answered.
+    PlanPhase(
+        "call the hooks for VMs that are gone",
+        Mode.DELETING | Mode.NORMAL,
+        gone_hooks.clean_up,
+        applies=lambda context: bool(context.fleet.gone_hooks),
+    ),
+    # After all changes of members: a new VM replaces an old one only if no step takes it out of service.
+    PlanPhase(
+        "migrate from the old scale set",
+        Mode.NORMAL,
+        migration.migrate,
+        applies=migration.is_in_use,
+    ),
+    PlanPhase(
+        "report the progress of the migration",
+        Mode.FROZEN | Mode.OBSERVE_ONLY | Mode.DELETING,
+        partial(migration.migrate, acts=False),
+        applies=migration.is_in_use,
+    ),
+    # After all deletions: it withdraws those that have failed recently, whichever phase has added them.
+    PlanPhase("postpone deletions that have failed", Mode.ANY, failed_deletions.postpone),
+    # After that: it judges the spread that the remaining deletions and the creations leave.
+    PlanPhase("report spare VMs", Mode.ANY, spare.add_notes, applies=spare.is_wanted),
+    # After all creations, including those for warm pools: they share the free addresses.
+    PlanPhase(
+        "choose the subnets of new VMs",
+        Mode.ANY,
+        subnet_choice.choose,
+        applies=subnet_choice.has_subnets,
+    ),
+)
+"""The order is part of the behaviour: it is the order of the steps in the plan, which its hash covers."""

@@ -12,7 +12,7 @@ from controller.core.model.reasons import Reason
 from controller.core.rollout import sources
 from controller.core.scaling import scaling
 from controller.core.stateful import scaling as slot_scaling
-from controller.core.warm_pool import listing, starting
+from controller.core.warm_pool import starting
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -26,12 +26,13 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
     if not context.observed.exists:
         return
     by_phase = context.by_phase
-    remains = tuple(one for one in by_phase.failed if not context.counts(one))
-    present = [*by_phase.staying, *(one for one in by_phase.failed if context.counts(one))]
+    remains = tuple(member for member in by_phase.failed if not context.counts(member))
+    draft.active = [*by_phase.staying, *filter(context.counts, by_phase.failed)]
+    # These decisions are only for the creations. The plan of a frozen fleet does not report failed VMs as replaced.
     context = context.with_decisions(Decisions(remains, sources=sources.find_sources(context, {})))
-    warm = listing.open_listing(context, draft)
-    scaled, joining = starting.take(warm, present) if warm else (context, [])
-    for change in () if context.fleet.identity else scaling.scale(scaled, [*present, *joining]):
+    starting.start_warm_vms(context, draft)
+    scaled, counted = starting.with_started(context, draft), [*draft.active, *draft.started]
+    for change in () if context.fleet.identity else scaling.scale(scaled, counted):
         if change.pool.autoscale and not change.victims:
             draft.blocked += change.blocked
             draft.placed += [(change.pool, change.placed)] if change.placed else []
@@ -40,12 +41,12 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
         slot_scaling.grow(context, draft, [pool for pool in context.fleet.pools if pool.autoscale])
     surplus = context.surplus()
     needed = (
-        one
-        for one in by_phase.staying
-        if one.name in context.marks and context.marks[one.name].reason in _OF_SCALE_IN
-        if context.pools[one.name].autoscale and not surplus[context.pools[one.name].name]
+        member
+        for member in by_phase.staying
+        if member.name in context.marks and context.marks[member.name].reason in _OF_SCALE_IN
+        if context.pools[member.name].autoscale and not surplus[context.pools[member.name].name]
     )
     mark_updates.end_only(Outcomes(context, draft), needed)
     extensions.install(context, draft)
-    if warm:
-        warm.record()
+    if draft.warm_pool:
+        draft.warm_pool.record()

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Memory, Observed
     from controller.spec.values import Pool
@@ -134,3 +135,8 @@ def stuck_deletions(context: PlanningContext) -> tuple[Blocked, ...]:
         )
         for member in context.by_phase.stuck_deleting
     )
+
+
+def report_stuck(context: PlanningContext, draft: PlanDraft) -> None:
+    """Report the deletions that Azure has not completed in time."""
+    draft.blocked += stuck_deletions(context)

@@ -6,18 +6,22 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import UNDECIDED
 from controller.core.model.steps import Delete
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
     from datetime import datetime
 
+    from controller.core.context.planning_context import Decisions
+    from controller.core.disruption.marks import Mark
     from controller.core.model.disruptions import Disruption, MigrationProgress
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import MemberDrift, Step, Victim
     from controller.core.placement.placement import PlacementResult
+    from controller.core.warm_pool.listing import Listing
     from controller.spec.values import Pool
 
 
@@ -26,6 +30,8 @@ class PlanDraft:
     """Collects the parts of a plan during one call of ``plan``.
 
     Attributes:
+        decisions: What later phases get in their context.
+        active: VMs that have a place in their pools: those that are not leaving, and failed ones that are not replaced.
         blocked: Wanted changes that are not made.
         disruptions: VMs that are to be replaced, drained, restarted or changed in place.
         substituted: VMs that do not count towards their pools.
@@ -33,6 +39,7 @@ class PlanDraft:
         limited_pools: Pools that lack VMs because of a cost limit.
         grace_ends: When the failure or the recovery of a zone will have lasted long enough to act.
         hook_calls: Hooks to call.
+        disruption_records: The new mark of each VM that was decided about, by name; None removes it.
         leaving: New value of the tag with the marks; None if it stays as it is.
         records: New values of other tags of the scale set.
         deleted: VMs that the steps delete.
@@ -44,12 +51,15 @@ class PlanDraft:
         awaited_in: The domains of these VMs.
         unadmitted: VMs that wait for the ``admit`` hook.
         drift: VMs that differ from their template.
+        warm_pool: The decisions about warm VMs; None if the fleet has and wants none.
         warming: VMs on their way into or out of a warm pool.
         started: Warm VMs that a scale-out takes.
         migration: The progress of the migration.
         notes: Notes that only the part which has decided can write.
     """
 
+    decisions: Decisions = UNDECIDED
+    active: Sequence[Member] = ()
     blocked: list[Blocked] = field(default_factory=list)
     disruptions: list[Disruption] = field(default_factory=list)
     substituted: tuple[str, ...] = ()
@@ -57,6 +67,7 @@ class PlanDraft:
     limited_pools: set[str] = field(default_factory=set)
     grace_ends: tuple[datetime, ...] = ()
     hook_calls: list[HookCall] = field(default_factory=list)
+    disruption_records: dict[str, Mark | None] = field(default_factory=dict)
     leaving: str | None = None
     records: dict[str, str] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
@@ -68,6 +79,7 @@ class PlanDraft:
     awaited_in: set[str] = field(default_factory=set)
     unadmitted: list[Blocked] = field(default_factory=list)
     drift: tuple[MemberDrift, ...] = ()
+    warm_pool: Listing | None = None
     warming: list[str] = field(default_factory=list)
     started: list[Member] = field(default_factory=list)
     migration: MigrationProgress | None = None

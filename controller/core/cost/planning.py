@@ -118,6 +118,19 @@ def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
     return [*(one for one in context.by_phase.staying if one.name not in apart), *draft.started]
 
 
+def is_in_use(context: PlanningContext) -> bool:
+    """Whether the fleet has cost limits, or still has the record of earlier ones."""
+    scale_set = context.observed.scale_set
+    return bool(context.observed.costs or (scale_set and tags.COST in scale_set.tags))
+
+
+def update_record(context: PlanningContext, draft: PlanDraft) -> None:
+    """Record on the scale set which VMs the limits have allowed."""
+    text = new_record(context, draft)
+    if text != tag_values.read(context.observed, tags.COST):
+        draft.records[tags.COST] = text
+
+
 def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     """Return the value of the tag after a plan."""
     if not _fleet(context).terms.facts.limits:

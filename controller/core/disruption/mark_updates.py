@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import actions, drain, marking, operations, times
 from controller.core.disruption.candidate import Candidate, Effect, present_marks
 from controller.core.disruption.marks import Mark, format_marks, key_of, read_marks
+from controller.core.disruption.outcome import Outcomes
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -18,17 +19,17 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.outcome import Outcomes
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
 
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
-def update_marks(outcomes: Outcomes) -> None:
+def update_marks(context: PlanningContext, draft: PlanDraft) -> None:
     """Add the new values of the tags with marks, operations and the pace to the plan."""
-    context, draft = outcomes.context, outcomes.draft
+    outcomes = Outcomes(context, draft)
     selection = marking.select(context)
     # A scale-in may delete a VM that was to be replaced or restarted.
     decided = {*outcomes.marks, *(one.name for one in draft.deleted)}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
@@ -22,6 +22,7 @@ from controller.core.disruption.work import (
 from controller.core.model.reasons import Blocked, Reason
 
 if TYPE_CHECKING:
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
     from controller.core.model.observed import Member
@@ -101,6 +102,13 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         not (mark and mark.restoring),
         URGENCY[one.reason],
     )
+
+
+def choose_substituted(context: PlanningContext, draft: PlanDraft) -> None:
+    """Decide in place of which VMs the scaling creates others."""
+    replacing = substituted(context)
+    draft.decisions = replace(draft.decisions, replacing=replacing)
+    draft.substituted = tuple(replacing)
 
 
 def substituted(context: PlanningContext) -> dict[str, Reason]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain
@@ -21,11 +21,15 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class Outcomes:
-    """The decisions about marked VMs in one plan. ``marks`` has the new mark of each VM that was decided about; None removes it."""
+    """The decisions about marked VMs in one plan. All of them are kept in the draft."""
 
     context: PlanningContext
     draft: PlanDraft
-    marks: dict[str, Mark | None] = field(default_factory=dict)
+
+    @property
+    def marks(self) -> dict[str, Mark | None]:
+        """The new mark of each VM that was decided about; None removes it."""
+        return self.draft.disruption_records
 
     def add(
         self, one: Candidate, mark: Mark | None, stage: Stage, waits: Blocked | None = None

@@ -60,6 +60,12 @@ def keep_failed(context: PlanningContext, draft: PlanDraft, member: Member) -> b
     return True
 
 
+def is_in_use(context: PlanningContext) -> bool:
+    """Whether the scale set has a record of VMs in quarantine."""
+    scale_set = context.observed.scale_set
+    return scale_set is not None and QUARANTINE in scale_set.tags
+
+
 def advance(context: PlanningContext, draft: PlanDraft) -> None:
     """Take the next step with each VM of the record."""
     observed = context.observed

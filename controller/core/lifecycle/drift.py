@@ -19,6 +19,7 @@ from providers.documents import NamedDocument
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
@@ -41,6 +42,11 @@ WRITE_ONLY = frozenset(
 """Fields that Azure does not return with the VM, or returns in another form."""
 _OF_OTHER_TOOLS = (".createOption", ".disablePasswordAuthentication")
 """No template can attach an existing disk or allow passwords, so an adopted VM with these could never match one."""
+
+
+def report(context: PlanningContext, draft: PlanDraft) -> None:
+    """Report the VMs that differ from their template, unless the spec wants no fleet."""
+    draft.drift = () if context.fleet.absent else find_drift(context)
 
 
 def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:

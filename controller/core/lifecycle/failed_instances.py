@@ -37,7 +37,7 @@ from controller.core.scaling import early_deletion, scaling
 from providers.base import PowerState, ProvisioningState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator
     from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
@@ -69,6 +69,16 @@ class FailedRemoval:
     counted: tuple[Member, ...]
     remains: tuple[Member, ...]
     blocked: tuple[Blocked, ...]
+
+
+def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add the deletions of failed VMs, and decide which of the others keep their places in their pools."""
+    removal = remove(context)
+    draft.add_steps(removal.steps)
+    draft.blocked += removal.blocked
+    draft.deleted += removal.deleted
+    draft.active = sorted(context.by_phase.staying + removal.counted, key=lambda vm: vm.name)
+    draft.decisions = replace(draft.decisions, remains=removal.remains)
 
 
 def remove(context: PlanningContext) -> FailedRemoval:
@@ -109,23 +119,23 @@ def remove(context: PlanningContext) -> FailedRemoval:
     )
 
 
-def explain_lack_of_room(
-    context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]
-) -> None:
+def explain_lack_of_room(context: PlanningContext, draft: PlanDraft) -> None:
     """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
     if not context.decisions.remains or not early_deletion.lacks_room(draft.blocked):
         return
     ends = dict(_ends_of_holds(context, draft))
-    held = [one for one in context.decisions.remains if one.name in ends]
-    if not held or not scaling.makes_room(context, staying, held):
+    held = [member for member in context.decisions.remains if member.name in ends]
+    if not held or not scaling.makes_room(context, draft.active, held):
         return
     advice = (
         f"the deallocated VMs use this room and are held until {max(ends.values()):%Y-%m-%d %H:%M} UTC: "
         "start them, or delete them with `az vm delete` if you do not need their disks"
     )
     draft.blocked = [
-        replace(one, detail=f"{one.detail}; {advice}") if early_deletion.lacks_room((one,)) else one
-        for one in draft.blocked
+        replace(blocked, detail=f"{blocked.detail}; {advice}")
+        if early_deletion.lacks_room((blocked,))
+        else blocked
+        for blocked in draft.blocked
     ]
 
 

@@ -91,6 +91,12 @@ class _Work:
     waits: Sequence[Blocked] = ()
 
 
+def is_in_use(context: PlanningContext) -> bool:
+    """Whether the spec has a migration, or the scale set still has the record of one."""
+    scale_set = context.observed.scale_set
+    return bool(context.fleet.migration or (scale_set and MIGRATION in scale_set.tags))
+
+
 def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) -> None:
     """Add the steps, the record and the progress of the migration. Unless it ``acts``, only the progress."""
     fleet = share.whole(context.fleet)

@@ -96,6 +96,11 @@ def room(
     return fitting, words
 
 
+def has_subnets(context: PlanningContext) -> bool:
+    """Whether a pool has a list of subnets."""
+    return any(pool.subnets for pool in context.fleet.pools)
+
+
 def choose(context: PlanningContext, draft: PlanDraft) -> None:
     """Set the subnet of the creations for which the first one has no room."""
     facts = context.observed.catalog.network if context.observed.catalog else None

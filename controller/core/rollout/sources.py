@@ -22,9 +22,16 @@ from controller.spec.values import Process
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool, Template
+
+
+def choose_sources(context: PlanningContext, draft: PlanDraft) -> None:
+    """Decide what the new VMs of this plan are created from."""
+    sources = find_sources(context, context.decisions.replacing)
+    draft.decisions = replace(draft.decisions, sources=sources)
 
 
 def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str, Source]:

@@ -70,9 +70,15 @@ def _pairs(context: PlanningContext, counted: Mapping[str, Member]) -> Iterator[
         yield from ((one.name, stays) for one in others)
 
 
+def applies(context: PlanningContext) -> bool:
+    """Whether a fleet can have such VMs: it has cost limits, and no slots, whose VMs get no substitutes."""
+    return context.observed.costs is not None and not context.fleet.identity
+
+
 def delete(context: PlanningContext, draft: PlanDraft) -> None:
     """Delete the VMs above the limit, as a scale-in would."""
     found, victims = find(context), []
+    draft.above_limit = tuple(found)
     if not found:
         return
     guards = (_floor(context, found), *deletion_guards.for_substitutes(context))

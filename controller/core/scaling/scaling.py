@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from controller.core.context import pending_deletions
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Delete
 from controller.core.model.topology import for_scale_in
 from controller.core.model.unclaimed import block as block_unclaimed
 from controller.core.placement import (
@@ -34,6 +35,7 @@ from controller.spec.values import WhenUnsatisfiable
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Victim
@@ -118,6 +120,21 @@ class _Round:
         self.created.append((pool, created))
         for part, each in network_preflight.needs_of(pool).counted.items():
             self.addresses[part] += each * created
+
+
+def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Member]) -> None:
+    """Add the deletions that bring each pool to its replicas, and the places of the VMs that it lacks."""
+    for change in scale(context, counted):
+        draft.blocked += change.blocked
+        draft.reachable += change.reachable
+        if any(blocked.reason is Prevented.COST_LIMIT for blocked in change.blocked):
+            draft.limited_pools.add(change.pool.name)
+        if change.victims:
+            draft.add_step(Delete(Reason.SCALE_IN, change.victims, inferred=False))
+            draft.explicit += change.victims
+            draft.deleted += change.deleted
+        if change.placed:
+            draft.placed.append((change.pool, change.placed))
 
 
 def scale(context: PlanningContext, staying: Sequence[Member]) -> tuple[PoolChange, ...]:

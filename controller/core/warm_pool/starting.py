@@ -17,13 +17,15 @@ from controller.core.protection import suspension
 from controller.core.scaling import scaling
 from controller.core.scaling.new_budget import new_budget
 from controller.core.warm_pool import fitness
+from controller.core.warm_pool.listing import open_listing
 from controller.core.warm_pool.record import WarmStage, is_deallocated
 from controller.spec.values import Action, Process, WhenUnsatisfiable
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.warm_pool.listing import Listing
@@ -47,25 +49,35 @@ _NO_ROOM = frozenset(
 _WHY = "a VM is missing, and this one from the warm pool starts faster than a new one"
 
 
-def take(listing: Listing, staying: Sequence[Member]) -> tuple[PlanningContext, list[Member]]:
-    """Start VMs for the pools that lack some. Return these VMs, and a context in which they count for their pools."""
-    context, taken = listing.context, {}
+def start_warm_vms(context: PlanningContext, draft: PlanDraft) -> None:
+    """Begin the decisions about warm pools, if the fleet has or wants any: start VMs for the pools that lack some."""
+    draft.warm_pool = open_listing(context, draft)
+    if draft.warm_pool:
+        take(draft.warm_pool, draft.active)
+
+
+def with_started(context: PlanningContext, draft: PlanDraft) -> PlanningContext:
+    """Return a context in which the VMs that the plan takes from warm pools count for their pools."""
+    pools = {pool.name: pool for pool in context.fleet.pools}
+    return with_pools(context, {member.name: pools[member.pool or ""] for member in draft.started})
+
+
+def take(listing: Listing, staying: Sequence[Member]) -> None:
+    """Start VMs for the pools that lack some."""
+    context, draft = listing.context, listing.draft
     for pool in context.fleet.pools:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
         present = context.members_of(pool, (*staying, *context.unclaimed))
-        available = [one for one in listing.of_pool(pool) if _is_available(listing, pool, one)]
+        available = [vm for vm in listing.of_pool(pool) if _is_available(listing, pool, vm)]
         for member in _chosen(listing, pool, available, present):
             if _is_affordable(listing, pool, member, staying):
-                taken[member.name] = (member, pool)
                 _bring_in(listing, member)
         if available and context.fleet.placement.when_unsatisfiable is WhenUnsatisfiable.RELAX:
-            larger, joining = _with_taken(context, taken)
-            for member in _in_place_of_new(larger, pool, available, [*staying, *joining]):
+            larger = with_started(context, draft)
+            for member in _in_place_of_new(larger, pool, available, [*staying, *draft.started]):
                 if _is_affordable(listing, pool, member, staying):
-                    taken[member.name] = (member, pool)
                     _bring_in(listing, member)
-    return _with_taken(context, taken)
 
 
 def _is_affordable(listing: Listing, pool: Pool, member: Member, staying: Sequence[Member]) -> bool:
@@ -75,13 +87,6 @@ def _is_affordable(listing: Listing, pool: Pool, member: Member, staying: Sequen
         return True
     costs = new_budget(context, (*staying, *listing.draft.started)).costs
     return not (costs and costs.refusal(pool, found.size, found.priority))
-
-
-def _with_taken(
-    context: PlanningContext, taken: Mapping[str, tuple[Member, Pool]]
-) -> tuple[PlanningContext, list[Member]]:
-    pools = {name: pool for name, (_, pool) in taken.items()}
-    return with_pools(context, pools), [member for member, _ in taken.values()]
 
 
 def _in_place_of_new(

@@ -22,18 +22,25 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
 
 
+def applies(context: PlanningContext) -> bool:
+    """Whether the VMs of a failed zone get substitutes. A slot has only one VM, so those in slots do not."""
+    return context.fleet.grows_after_zone_loss and not context.fleet.identity
+
+
 def without_suspect_zone(context: PlanningContext) -> PlanningContext:
     """Return the context for scaling: a suspect zone gets no VM, and loses none unless the spec names it or wants none."""
+    if not context.fleet.grows_after_zone_loss:
+        return context
     suspect, topology = outage.suspect_domain(context), context.topology
     if suspect is None:
         return context
     blocker = DeletionBlocker(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
     named = {name.lower() for name in context.fleet.scale_in.remove}
     kept = {
-        one.name: blocker
-        for one in context.by_phase.staying
-        if one.instance.zone == suspect and context.pools[one.name].replicas
-        if one.name.lower() not in named
+        member.name: blocker
+        for member in context.by_phase.staying
+        if member.instance.zone == suspect and context.pools[member.name].replicas
+        if member.name.lower() not in named
     }
     eligible = tuple(zone for zone in topology.eligible if zone != suspect)
     return replace(

@@ -15,6 +15,16 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
 
 
+def is_wanted(context: PlanningContext) -> bool:
+    """Whether a pool has spare VMs."""
+    return any(pool.spare for pool in context.fleet.pools)
+
+
+def add_notes(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add the notes about spare VMs."""
+    draft.notes += notes(context, draft)
+
+
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """Say how many VMs are spare, and warn if the loss of a zone would leave too few nevertheless."""
     deleted = {one.name for one in draft.deleted}

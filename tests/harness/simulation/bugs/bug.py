@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from controller.core import plan
 from tests.harness.simulation.lifecycle.drawing import draw_lifecycle
 from tests.harness.simulation.options import Fault, Options
 from tests.harness.source_files import OWN_PACKAGES
@@ -66,6 +67,15 @@ class Bug:
             module = inspect.getmodule(owner)
             if module is None or module.__name__.partition(".")[0] not in OWN_PACKAGES:
                 raise ValueError(f"{name}: a bug replaces a part of Evenkeel, not of a library")
+
+
+def in_phases(original: Callable[..., None], replacement: Callable[..., None]) -> Patch:
+    """Return the patch that replaces a phase of the planner. Its table holds the function itself, not the name."""
+    assert any(phase.run is original for phase in plan.PHASES), f"{original} is no phase"
+    phases = (
+        replace(phase, run=replacement) if phase.run is original else phase for phase in plan.PHASES
+    )
+    return plan, "PHASES", tuple(phases)
 
 
 @contextmanager

@@ -25,7 +25,7 @@ from controller.engine.middleware import lease_fence
 from providers import clock_skew
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call
-from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
 from tests.harness.simulation.bugs.scripts import (
     annotation_changes,
     clock_changes_during_deletion,
@@ -218,7 +218,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "orphans-never-deleted": Bug(
         "orphaned resources are never deleted",
-        ((orphan_deletion, "plan_cleanup", lambda *_: None),),
+        (in_phases(orphan_deletion.plan_cleanup, lambda *_: None),),
         Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
     ),
     "orphans-only-marked": Bug(

@@ -18,7 +18,7 @@ from controller.core.disruption.floor import Floor
 from controller.core.model.tags import DISRUPTIONS
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, steps
-from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.lifecycle.settings import Event
 
@@ -59,12 +59,11 @@ def _one_substitute(context: Any) -> Any:
     return dict(list(_substituted(context).items())[:1])
 
 
-def _with_time_of_pass(outcomes: Any) -> None:
-    _update_marks(outcomes)
-    outcomes.draft.records = {**outcomes.draft.records, DISRUPTIONS: str(outcomes.context.now)}
+def _with_time_of_pass(context: Any, draft: Any) -> None:
+    mark_updates.update_marks(context, draft)
+    draft.records[DISRUPTIONS] = str(context.now)
 
 
-_update_marks = mark_updates.update_marks
 _substituted = marking.substituted
 _draining = drain.draining
 _ROLLOUTS = _worlds(Event.GOOD_IMAGE, replicas=3)
@@ -154,7 +153,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "records-rewritten": Bug(
         "each pass writes a record of the scale set again",
-        ((mark_updates, "update_marks", _with_time_of_pass),),
+        (in_phases(mark_updates.update_marks, _with_time_of_pass),),
         _ROLLOUTS,
     ),
 }

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from controller.core import guard, plan
+from controller.core import guard
 from controller.core.context import scale_set_tags
 from controller.core.lifecycle import failed_instances, naming, unlisted
 from controller.core.model import serials, snapshots
@@ -215,10 +215,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "read-only-ignored": Bug(
         "VMs are created under a ReadOnly lock on the scale set",
-        (
-            (locks, "creation_lock", lambda *_: None),
-            (plan, "creation_lock", lambda *_: None),
-        ),
+        ((locks, "creation_lock", lambda *_: None),),
         _LOCKS,
     ),
     "holds-ignored": Bug(

@@ -20,7 +20,7 @@ from controller.sources.base import SourceReadError, parse_revision
 from controller.spec import compile as compiling
 from controller.spec import resolve as resolving
 from controller.spec.values import DeletionPolicy
-from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
 from tests.harness.simulation.bugs.planning import LARGE, NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     CRASHING,
@@ -211,7 +211,7 @@ BUGS: Mapping[str, Bug] = {
     "tombstone-not-removed": Bug(
         "a cancelled deletion leaves its tombstone, so that the next one has no hold time",
         (
-            (fleet_deletion, "cancel_deletion", lambda *_: None),
+            in_phases(fleet_deletion.cancel_deletion, lambda *_: None),
             (fleet_deletion, "_is_interrupted", lambda *_: False),
         ),
         _DELETED_TWICE,
@@ -223,7 +223,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "set-deleted-before-vms": Bug(
         "a scale set is deleted with its VMs",
-        ((fleet_deletion, "delete_fleet", _delete_set_first), NO_GUARD),
+        (in_phases(fleet_deletion.delete_fleet, _delete_set_first), NO_GUARD),
         Search(options=quiet_options()),
         fleet_is_deleted,
     ),
