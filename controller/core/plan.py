@@ -27,6 +27,7 @@ from controller.core.disruption import (
     replacement,
     scale_in_drain,
 )
+from controller.core.disruption import quarantine_scale_in as quarantine_rules
 from controller.core.disruption.outcome import Outcomes
 from controller.core.lifecycle import (
     adoption,
@@ -46,11 +47,11 @@ from controller.core.plan_assembly import needed_approval
 from controller.core.protection import admission, takeover
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
-from controller.core.scaling import above_limit, scaling
+from controller.core.scaling import above_limit, idle_workers, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
+from controller.core.warm_pool import deallocation, starting
 from controller.core.warm_pool import planning as warm_pools
-from controller.core.warm_pool import starting
 from controller.core.zone_loss import planning as zone_loss
 from controller.core.zone_loss import spare, tagging
 from controller.core.zone_loss.lost import find_lost
@@ -63,6 +64,13 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
+
+SCALE_IN_RULES = (
+    deallocation.scale_in_rule,
+    idle_workers.scale_in_rule,
+    quarantine_rules.scale_in_rule,
+)
+"""How features keep VMs in a scale-in. The plan reports the first that objects."""
 
 
 class Mode(Flag):
@@ -121,7 +129,7 @@ def observe_context(
         observed = versions.with_versions(
             observed, versions.with_those_of_spec(fleet, observed.versions)
         )
-    context = serving.with_serving(build_context(fleet, observed, memory, now))
+    context = serving.with_serving(build_context(fleet, observed, memory, now, SCALE_IN_RULES))
     if not fleet.grows_after_zone_loss or fleet.absent:
         return context
     lost = find_lost(context)

@@ -13,6 +13,7 @@ from controller.core.disruption import disruption_notes, marking, repair
 from controller.core.lifecycle import adoption, naming, set_up_record
 from controller.core.model.availability import is_being_stopped
 from controller.core.model.disruptions import Stage
+from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import (
     Create,
@@ -60,7 +61,7 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
     )
     plan = Plan(
         fleet=context.fleet.title,
-        desired=fleet_deletion.desired(context.fleet),
+        desired=desired_vms(context.fleet),
         observed=context.size,
         steps=tuple(draft.steps),
         blocked=tuple(draft.blocked),

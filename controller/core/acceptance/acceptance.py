@@ -26,7 +26,7 @@ from controller.core.acceptance.accepted_specs import (
     key_of,
 )
 from controller.core.acceptance.claims import CheckedSource, ClaimContext, gather_claims
-from controller.core.cleanup import fleet_deletion
+from controller.core.model.fleet_intent import is_deletion_requested
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -166,7 +166,7 @@ def _in_force_since(
 
 def _is_deleting(one: AcceptedSpec | Claim) -> bool:
     """Whether the spec asks for the deletion of the fleet. Its hold time does not start again after other edits."""
-    return one.fleet is not None and fleet_deletion.is_requested(one.fleet)
+    return one.fleet is not None and is_deletion_requested(one.fleet)
 
 
 def _digest(one: AcceptedSpec | Claim) -> str | None:

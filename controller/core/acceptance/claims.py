@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason, key_of
-from controller.core.cleanup import fleet_deletion
+from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.protection.approvals import is_token_of, second_fleet_token
 from controller.core.protection.limits import approval_token
 
@@ -220,7 +220,7 @@ def _missing(
 
 def _is_forgotten(was: AcceptedSpec, fleet: Fleet, claim_context: ClaimContext) -> bool:
     """Whether a removed spec needs no report: the fleet was retained, it is deleted, or its deletion was long ago."""
-    if not fleet_deletion.is_requested(fleet):
+    if not is_deletion_requested(fleet):
         return is_forgotten_at_once(fleet)
     vanished = was.freeze is not None and was.freeze.reason is FreezeReason.SPEC_VANISHED
     is_old = vanished and claim_context.now - was.since >= FORGET_AFTER
@@ -229,7 +229,7 @@ def _is_forgotten(was: AcceptedSpec, fleet: Fleet, claim_context: ClaimContext) 
 
 def is_forgotten_at_once(fleet: Fleet) -> bool:
     """Whether the spec can be removed without a report: it already said that the fleet is no longer managed."""
-    return fleet.absent and not fleet_deletion.is_requested(fleet)
+    return fleet.absent and not is_deletion_requested(fleet)
 
 
 def removal_words(fleet: Fleet, root: str) -> str:

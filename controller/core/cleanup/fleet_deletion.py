@@ -14,11 +14,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
+from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, DeleteSet, MarkSet, Victim
 from controller.core.protection import deletion_blockers, suspension
-from controller.spec.values import DeletionPolicy, Process
+from controller.spec.values import Process
 from providers.base import ProvisioningState
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,17 +35,6 @@ MARK_VALIDITY = timedelta(hours=24)
 """How long a mark is valid after the hold time. Later it is unknown whether the spec has asked for it all the time."""
 MAX_CLOCK_SKEW = timedelta(minutes=5)
 """A mark that lies further in the future is from a wrong clock, and is invalid."""
-
-
-def is_requested(fleet: Fleet) -> bool:
-    """Whether the spec asks for the deletion of the fleet."""
-    is_deleted = fleet.absent and fleet.deletion_policy is DeletionPolicy.DELETE
-    return is_deleted and not fleet.suspended
-
-
-def desired(fleet: Fleet) -> int:
-    """Number of VMs that the fleet should have: 0 if it is to be deleted."""
-    return 0 if is_requested(fleet) else fleet.replicas
 
 
 def marked_since(fleet: Fleet, observed: Observed, now: datetime) -> datetime | None:
@@ -67,13 +58,17 @@ def hold_time(fleet: Fleet) -> timedelta:
 def is_due(fleet: Fleet, observed: Observed, now: datetime) -> bool:
     """Whether the hold time is over, so that the VMs may be deleted."""
     since = marked_since(fleet, observed, now)
-    return is_requested(fleet) and since is not None and now >= since + hold_time(fleet)
+    return is_deletion_requested(fleet) and since is not None and now >= since + hold_time(fleet)
 
 
 def cancel_deletion(context: PlanningContext, draft: PlanDraft) -> None:
     """Remove the mark if the spec no longer asks for the deletion, so that a later one has its full hold time."""
     scale_set = context.observed.scale_set
-    if is_requested(context.fleet) or scale_set is None or not scale_set.tags.get(tags.TOMBSTONE):
+    if (
+        is_deletion_requested(context.fleet)
+        or scale_set is None
+        or not scale_set.tags.get(tags.TOMBSTONE)
+    ):
         return
     why = "the spec no longer asks for the deletion of the fleet, so its deletion mark is removed"
     draft.add_step(MarkSet(Reason.TOMBSTONE_CANCELLED, why, marked=False))
@@ -110,14 +105,14 @@ def is_set_deleting(context: PlanningContext) -> bool:
     is_deleting = (
         scale_set is not None and scale_set.provisioning_state is ProvisioningState.DELETING
     )
-    return is_deleting and is_requested(context.fleet)
+    return is_deleting and is_deletion_requested(context.fleet)
 
 
 def notes(context: PlanningContext) -> Iterator[str]:
     """The note about the deletion or retention of the fleet, if its spec says ``state: Absent``."""
     if not context.fleet.absent or context.fleet.suspended:
         return
-    if not is_requested(context.fleet):
+    if not is_deletion_requested(context.fleet):
         yield "state: Absent with deletionPolicy: Retain: the fleet is no longer managed, and its VMs are kept"
         return
     since = marked_since(context.fleet, context.observed, context.now)
@@ -207,3 +202,7 @@ def _beginning(victims: Sequence[Victim], *, is_emptied: bool) -> str:
         if victims
         else "the empty scale set will be deleted"
     )
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

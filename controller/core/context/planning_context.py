@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import pending_deletions
@@ -31,7 +31,7 @@ from controller.core.protection import deletion_blockers
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.disruption.marks import Mark
@@ -39,7 +39,11 @@ if TYPE_CHECKING:
     from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
     from controller.core.protection.deletion_blockers import DeletionBlockers
+    from controller.core.scaling.victims import DeletionGuard
     from controller.spec.values import Fleet, Pool, PoolVersion
+
+ScaleInRule: TypeAlias = "Callable[[PlanningContext], DeletionGuard | None]"
+"""Returns the guard of a feature; None if the fleet does not use it."""
 
 _Result = TypeVar("_Result")
 _NAME = attrgetter("name")
@@ -140,6 +144,7 @@ class PlanningContext:
         differences: What the spec asks for and the scale set cannot have.
         unclaimed: VMs that probably belong to the fleet but are not managed.
         lost: VMs that are kept but do not count, because their zone has failed.
+        scale_in_rules: The rules with which features keep VMs in a scale-in.
         decisions: The only field that is no fact.
     """
 
@@ -160,6 +165,7 @@ class PlanningContext:
     differences: tuple[str, ...] = ()
     unclaimed: tuple[Member, ...] = ()
     lost: frozenset[str] = frozenset()
+    scale_in_rules: Sequence[ScaleInRule] = ()
     decisions: Decisions = UNDECIDED
     _results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from exactly this context. A changed copy starts without results."""
@@ -297,7 +303,11 @@ def once_per_decisions(
 
 
 def build_context(
-    fleet: Fleet, observed: Observed, memory: Memory, now: datetime
+    fleet: Fleet,
+    observed: Observed,
+    memory: Memory,
+    now: datetime,
+    scale_in_rules: Sequence[ScaleInRule] = (),
 ) -> PlanningContext:
     """Collect the data for a plan, in an order that does not depend on that of the lists."""
     differences = tuple(existing_set.differences(fleet, observed.scale_set))
@@ -334,6 +344,7 @@ def build_context(
         adopting=adopting,
         differences=differences,
         unclaimed=unclaimed,
+        scale_in_rules=scale_in_rules,
     )
 
 

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
 from controller.core.disruption.order import in_order
-from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.rollout import advance, failures, in_place, members, sources, steps
+from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action, ReplacePolicy
 
@@ -29,25 +30,10 @@ if TYPE_CHECKING:
 _EXPIRY_SPREAD = 0.2
 """VMs expire up to a fifth earlier, so that those which were created together are not replaced together."""
 
-_PAUSES = {
-    Pause.ASKED: "it is paused",
-    Pause.FAILED: "it is paused, because new VMs have failed",
-    Pause.TEMPLATE_UNKNOWN: "it is paused, because new VMs have failed and the earlier template is not stored here",
-    Pause.IMAGE_MISSING: "it is paused, because new VMs have failed and the earlier image no longer exists",
-    Pause.NEEDS_REPLACEMENT: "it is paused, because Azure refused a change in place; set update.replace to Always",
-    Pause.ROLLBACK_FAILED: "the rollback is paused, because VMs with the earlier template have failed, too",
-}
 _NEVER = Blocked(
     Prevented.NEEDS_REPLACEMENT, "only a new VM can get this change, and update.replace is Never"
 )
 _NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
-
-
-def pause_of(progress: Progress | None) -> Blocked | None:
-    """Say that a rollout is paused, and why; None if it is not."""
-    return (
-        Blocked(Prevented.PAUSED, _PAUSES[progress.pause]) if progress and progress.pause else None
-    )
 
 
 def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
@@ -153,21 +139,6 @@ def _obstacle(
         return Blocked(Prevented.TEMPLATE_UNKNOWN, words), Effect.HALTS, True
     broken = not_serving(context, pool, progress)
     return (broken, Effect.DELAYS, False) if broken else None
-
-
-def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
-    """Return that a new VM has started and does not serve, and when it counts as failed; None if all serve or start."""
-    for one in members.updated(context, pool, progress):
-        if context.health[one.name] is Answer.YES or not members.is_new(one, progress):
-            continue
-        phase = classify(one.instance, context.now)
-        is_deallocated = phase is Phase.STOPPED and failures.is_excused(context, one)
-        if phase not in {Phase.CREATING, Phase.RUNNING} and not is_deallocated:
-            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
-            words = f"{one.name} has the {which} template and does not serve"
-            until = failures.failing(context, pool, progress).get(one.name)
-            return Blocked(Prevented.NOT_SERVING, words, until=until)
-    return None
 
 
 def _is_long_unhealthy(context: PlanningContext, member: Member) -> bool:

@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.marks import key_of
+from controller.core.disruption.quarantine import is_in_use
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -35,3 +36,8 @@ class NotRequested:
         """Return the same rule: it does not depend on other deletions."""
         del member
         return self
+
+
+def scale_in_rule(context: PlanningContext) -> NotRequested | None:
+    """Return the rule, if the scale set has a record of VMs in quarantine."""
+    return NotRequested(context) if is_in_use(context) else None

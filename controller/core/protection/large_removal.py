@@ -14,9 +14,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import as_requested, with_counts
-from controller.core.cleanup import fleet_deletion
 from controller.core.disruption.marks import marks_by_name
 from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify
+from controller.core.model.fleet_intent import desired_vms, is_deletion_requested
 from controller.core.model.observed import Removal
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
@@ -80,7 +80,7 @@ def format_record(record: ScaleInRecord) -> str:
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     """Whether the spec asks for deletions now or after the hold time, so that the other fleets have to be known."""
     is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
-    return is_scale_in or (fleet_deletion.is_requested(fleet) and bool(_vms(fleet, observed)))
+    return is_scale_in or (is_deletion_requested(fleet) and bool(_vms(fleet, observed)))
 
 
 def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: datetime) -> Removal:
@@ -103,7 +103,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         return Removal(groups, members, 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
-    removed = before - outside - max(protected, fleet_deletion.desired(fleet))
+    removed = before - outside - max(protected, desired_vms(fleet))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
         removed -= min(max(0, members - fleet.replicas), _count_replaced(observed, now))
@@ -124,7 +124,7 @@ def must_wait(
     before = max(members, record.before_now(now))
     removed = min(
         before - members + explicit,
-        max(explicit, before - fleet_deletion.desired(as_requested(fleet))),
+        max(explicit, before - desired_vms(as_requested(fleet))),
     )
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 

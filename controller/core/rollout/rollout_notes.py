@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
-from controller.core.disruption.outdated import not_serving, pause_of
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.phrases import counted, time_of_day
@@ -23,6 +22,7 @@ from controller.core.rollout import (
     versions,
 )
 from controller.core.rollout.changes import describe_changes
+from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
 from controller.spec.values import Process

@@ -4,13 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.quarantine_scale_in import NotRequested
-from controller.core.model.tags import QUARANTINE
 from controller.core.protection.min_serving import count_serving
 from controller.core.protection.quorum import voting_group
 from controller.core.scaling import last_proven, substitutes
-from controller.core.scaling.idle_workers import OnlyIdle
-from controller.core.warm_pool.deallocation import OnlyDeallocated
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,19 +21,18 @@ def for_scale_in(
 ) -> tuple[DeletionGuard, ...]:
     """Return all rules. ``missing`` serving VMs may be deleted early."""
     # VMs that are being replaced serve until they are deleted.
-    counted = {one.name for one in staying}
+    counted = {member.name for member in staying}
     replaced = [
-        one
-        for one in context.by_phase.staying
-        if one.name in context.decisions.replacing and one.name not in counted
+        member
+        for member in context.by_phase.staying
+        if member.name in context.decisions.replacing and member.name not in counted
     ]
     present = (*staying, *replaced)
     guards: tuple[DeletionGuard, ...] = (
         *substitutes.guards(context, staying),
         *last_proven.guards(context),
         count_serving(context, present, missing),
-        *_for_workers(context),
-        *_for_quarantine(context),
+        *_of_features(context),
     )
     if context.fleet.quorum is None:
         return guards
@@ -46,21 +41,8 @@ def for_scale_in(
 
 def for_substitutes(context: PlanningContext) -> tuple[DeletionGuard, ...]:
     """Return the rules for a VM whose place another one has taken, apart from the number of serving VMs."""
-    return *last_proven.guards(context), *_for_workers(context), *_for_quarantine(context)
+    return *last_proven.guards(context), *_of_features(context)
 
 
-def _for_quarantine(context: PlanningContext) -> list[DeletionGuard]:
-    scale_set = context.observed.scale_set
-    if scale_set is None or QUARANTINE not in scale_set.tags:
-        return []
-    return [NotRequested(context)]
-
-
-def _for_workers(context: PlanningContext) -> list[DeletionGuard]:
-    rules = context.fleet.scale_in
-    found: list[DeletionGuard] = []
-    if rules.deallocates:
-        found.append(OnlyDeallocated.of(context))
-    if rules.idle_metric:
-        found.append(OnlyIdle(context))
-    return found
+def _of_features(context: PlanningContext) -> list[DeletionGuard]:
+    return [guard for rule in context.scale_in_rules if (guard := rule(context))]

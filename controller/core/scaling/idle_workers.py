@@ -56,6 +56,11 @@ class OnlyIdle:
         return self
 
 
+def scale_in_rule(context: PlanningContext) -> OnlyIdle | None:
+    """Return the rule, if the spec names a metric that tells idle VMs."""
+    return OnlyIdle(context) if context.fleet.scale_in.idle_metric else None
+
+
 def after_drain(
     context: PlanningContext,
     member: Member,

@@ -10,6 +10,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import disruption_notes
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify, is_being_stopped
+from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.phrases import counted, some
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Create, Tag
@@ -254,7 +255,7 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
 
 
 def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    if not fleet_deletion.desired(context.fleet):
+    if not desired_vms(context.fleet):
         return
     handled = {member.name for member in draft.deleted} | _rolled_out(context) | context.lost
     handled.update(

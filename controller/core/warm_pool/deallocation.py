@@ -52,6 +52,11 @@ class OnlyDeallocated:
         return self if is_deleted else replace(self, room=self.room - 1)
 
 
+def scale_in_rule(context: PlanningContext) -> OnlyDeallocated | None:
+    """Return the rule, if a scale-in of this fleet deallocates VMs."""
+    return OnlyDeallocated.of(context) if context.fleet.scale_in.deallocates else None
+
+
 def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None:
     mark = context.marks.get(member.name)
     if mark and (mark.is_by_person or mark.stays_drained):

@@ -1,0 +1,46 @@
+"""What keeps a rollout from changing more VMs: a pause, or a new VM that does not serve."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.rollout import failures, members
+from controller.core.rollout.progress import Pause, State
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Pool
+
+_PAUSES = {
+    Pause.ASKED: "it is paused",
+    Pause.FAILED: "it is paused, because new VMs have failed",
+    Pause.TEMPLATE_UNKNOWN: "it is paused, because new VMs have failed and the earlier template is not stored here",
+    Pause.IMAGE_MISSING: "it is paused, because new VMs have failed and the earlier image no longer exists",
+    Pause.NEEDS_REPLACEMENT: "it is paused, because Azure refused a change in place; set update.replace to Always",
+    Pause.ROLLBACK_FAILED: "the rollback is paused, because VMs with the earlier template have failed, too",
+}
+
+
+def pause_of(progress: Progress | None) -> Blocked | None:
+    """Say that a rollout is paused, and why; None if it is not."""
+    return (
+        Blocked(Prevented.PAUSED, _PAUSES[progress.pause]) if progress and progress.pause else None
+    )
+
+
+def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
+    """Return that a new VM has started and does not serve, and when it counts as failed; None if all serve or start."""
+    for member in members.updated(context, pool, progress):
+        if context.health[member.name] is Answer.YES or not members.is_new(member, progress):
+            continue
+        phase = classify(member.instance, context.now)
+        is_deallocated = phase is Phase.STOPPED and failures.is_excused(context, member)
+        if phase not in {Phase.CREATING, Phase.RUNNING} and not is_deallocated:
+            which = "earlier" if progress.state is State.ROLLED_BACK else "new"
+            words = f"{member.name} has the {which} template and does not serve"
+            until = failures.failing(context, pool, progress).get(member.name)
+            return Blocked(Prevented.NOT_SERVING, words, until=until)
+    return None
