@@ -107,38 +107,42 @@ def _waits_for_start(context: PlanningContext, one: Candidate) -> bool:
     return pool is not None and one.action is Action.REPLACE and is_switched_off(context, pool)
 
 
-def _rank(context: PlanningContext, one: Candidate) -> int:
-    """Rank the reasons of one VM. A VM with a broken template is replaced rather than restarted."""
-    mark = present_marks(context).get(one.member.name)
-    has_begun = one.has_begun(mark)
-    is_possible = one.effect is Effect.NONE or (has_begun and one.effect < Effect.FORBIDS)
-    is_broken = one.reason is Reason.FAILED or (
-        one.reason is Reason.DRIFTED and context.health[one.member.name] is Answer.NO
-    )
+def _rank(context: PlanningContext, candidate: Candidate) -> int:
+    """Rank the reasons of one VM; the lowest is chosen. A VM with a broken template is replaced rather than restarted."""
+    member, reason, effect = candidate.member, candidate.reason, candidate.effect
+    mark = present_marks(context).get(member.name)
+    has_begun = candidate.has_begun(mark)
+    is_repair = reason in _REPAIRS
+    is_unhindered = effect is Effect.NONE
+    is_possible = is_unhindered or (has_begun and effect < Effect.FORBIDS)
+
+    is_outdated_and_down = reason is Reason.DRIFTED and context.health[member.name] is Answer.NO
+    replaces_broken_vm = is_possible and (reason is Reason.FAILED or is_outdated_and_down)
+
+    was_sent = mark is not None and mark.acted_at is not None
+    is_draining = mark is not None and mark.drained_at is not None and not was_sent
+    is_in_progress = mark is not None and mark.is_in_progress(member.instance, context.now)
     # If an operation has broken a VM, its mark is what stops the operation, so repair leaves it alone.
-    is_requested = (
-        has_begun and mark is not None and mark.acted_at is not None and one.reason not in _REPAIRS
-    )
-    is_unfinished = is_requested and (
-        one.reason in _ON_ALL_VMS or (is_possible and one.effect is Effect.NONE)
-    )
+    is_requested = has_begun and was_sent and not is_repair
+    must_complete = reason in _ON_ALL_VMS or is_unhindered
+    completes_request = is_requested and must_complete and not candidate.serves_again
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
-    is_draining = mark is not None and mark.drained_at is not None and mark.acted_at is None
-    is_busy = is_draining or (
-        mark is not None and mark.is_in_progress(one.member.instance, context.now)
-    )
+    continues_drain = is_possible and has_begun and is_draining and not is_repair
+    is_busy = is_draining or is_in_progress
+    is_marked = mark is not None and mark.reason is reason
+
     criteria = (
-        one.reason is Reason.ASKED,
-        is_possible and one.is_imminent,
-        is_possible and is_broken and not is_busy,
-        is_unfinished and not one.serves_again,
-        is_possible and has_begun and is_draining and one.reason not in _REPAIRS,
-        is_possible and is_broken,
-        is_possible and one.reason in _REPAIRS,
+        reason is Reason.ASKED,
+        is_possible and candidate.is_imminent,
+        replaces_broken_vm and not is_busy,
+        completes_request,
+        continues_drain,
+        replaces_broken_vm,
+        is_possible and is_repair,
         is_possible and has_begun,
         is_possible,
-        mark is not None and mark.reason is one.reason,
-        one.reason in {Reason.UNHEALTHY, Reason.DRIFTED},
+        is_marked,
+        reason in {Reason.UNHEALTHY, Reason.DRIFTED},
     )
     return next((rank for rank, applies in enumerate(criteria) if applies), len(criteria))
 

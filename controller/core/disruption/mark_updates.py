@@ -30,34 +30,57 @@ _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 def update_marks(context: PlanningContext, draft: PlanDraft) -> None:
     """Add the new values of the tags with marks, operations and the pace to the plan."""
     outcomes = Outcomes(context, draft)
-    selection = marking.select(context)
-    # A scale-in may delete a VM that was to be replaced or restarted.
-    decided = {*outcomes.marks, *(one.name for one in draft.deleted)}
-    new = [one for one in selection.new if one.member.name not in decided]
-    for one in new:
-        outcomes.add(one, _new_mark(context, one), Stage.MARKED)
-    for one, obstacle in selection.pending:
-        if one.member.name not in decided:
-            _wait(outcomes, one, obstacle)
-    for work in selection.resting:
-        if work.member.name not in decided:
-            _rest(outcomes, work)
-    if context.observed.locks is None:
-        waiting = [(one.instance, one.waits) for one in draft.disruptions if one.waits]
-        draft.blocked += [
-            replace(waits, instance=name)
-            for name, waits in waiting
-            if waits.reason is Prevented.LOCKS_UNREADABLE
-        ]
+    newly_marked = _decide_about_candidates(outcomes)
+    locks_are_unreadable = context.observed.locks is None
+    if locks_are_unreadable:
+        # That stops all work without undoing any, so the tags stay as they are.
+        _report_unreadable_locks(draft)
         return
     _end_others(outcomes)
     actions.undo_refused_updates(outcomes)
-    if any(one.stage is Stage.RESTORING and not one.needs_person for one in draft.disruptions):
-        # A surplus VM is kept only until that VM is back.
+    _excuse_surplus(draft)
+    _write_tags(outcomes, newly_marked)
+
+
+def _decide_about_candidates(outcomes: Outcomes) -> list[Candidate]:
+    """Mark the new candidates, and record those that wait or rest. Return the new ones."""
+    context = outcomes.context
+    selection = marking.select(context)
+    # A scale-in may delete a VM that was to be replaced or restarted.
+    decided = {*outcomes.marks, *(member.name for member in outcomes.draft.deleted)}
+    new = [candidate for candidate in selection.new if candidate.member.name not in decided]
+    for candidate in new:
+        outcomes.add(candidate, _new_mark(context, candidate), Stage.MARKED)
+    for candidate, obstacle in selection.pending:
+        if candidate.member.name not in decided:
+            _wait(outcomes, candidate, obstacle)
+    for work in selection.resting:
+        if work.member.name not in decided:
+            _rest(outcomes, work)
+    return new
+
+
+def _report_unreadable_locks(draft: PlanDraft) -> None:
+    for disruption in draft.disruptions:
+        if disruption.waits and disruption.waits.reason is Prevented.LOCKS_UNREADABLE:
+            draft.blocked.append(replace(disruption.waits, instance=disruption.instance))
+
+
+def _excuse_surplus(draft: PlanDraft) -> None:
+    """While a VM returns to service by itself, a surplus VM is kept only until that one is back."""
+    is_returning = any(
+        disruption.stage is Stage.RESTORING and not disruption.needs_person
+        for disruption in draft.disruptions
+    )
+    if is_returning:
         draft.blocked = [
-            replace(one, optional=True) if one.reason is Prevented.AVAILABILITY else one
-            for one in draft.blocked
+            replace(blocked, optional=True) if blocked.reason is Prevented.AVAILABILITY else blocked
+            for blocked in draft.blocked
         ]
+
+
+def _write_tags(outcomes: Outcomes, newly_marked: Iterable[Candidate]) -> None:
+    context, draft = outcomes.context, outcomes.draft
     marks = _all_marks(outcomes)
     text = format_marks(marks)
     draft.leaving = None if text == tag_values.read(context.observed, tags.LEAVING) else text
@@ -66,9 +89,10 @@ def update_marks(context: PlanningContext, draft: PlanDraft) -> None:
         for step in draft.steps
         if type(step) is Operate and step.reason is Reason.OPERATION
     }
+    scheduled = sum(candidate.is_scheduled for candidate in newly_marked)
     records = {
         tags.OPERATIONS: operations.new_tag_value(context, requested),
-        tags.DISRUPTIONS: times.new_tag_value(context, sum(one.is_scheduled for one in new), marks),
+        tags.DISRUPTIONS: times.new_tag_value(context, scheduled, marks),
     }
     draft.records |= {
         name: text

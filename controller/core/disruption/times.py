@@ -18,11 +18,14 @@ from controller.core.rollout import advance, outage
 from controller.core.rollout.progress import State
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.marks import Mark
+    from controller.core.model.observed import Member
+
+_DOWN = frozenset({*UNHEALTHY_PHASES, Phase.STOPPED})
 
 
 def new_tag_value(context: PlanningContext, marked: int, marks: Sequence[Mark]) -> str:
@@ -58,36 +61,34 @@ def _not_serving(
     context: PlanningContext, stored: Mapping[int, datetime]
 ) -> tuple[tuple[int, datetime], ...]:
     """Return since when VMs have not served, as far as the next process may need that."""
-    is_needed = (
-        context.fleet.repair
-        or context.marks
-        or any(one.state is State.ROLLING for _, one in advance.running(context))
-    )
-    is_added = is_needed and context.memory.is_first_pass
-    grows = context.fleet.grows_after_zone_loss
+    is_rolling = any(progress.state is State.ROLLING for _, progress in advance.running(context))
+    needs_times = bool(context.fleet.repair or context.marks or is_rolling)
+    records_all = needs_times and context.memory.is_first_pass
+    keeps_stored = needs_times and bool(stored)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
-    failing = outage.half_down(context) if grows else ()
-    if not (is_added or failing or (is_needed and stored)):
+    failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()
+    if not (records_all or keeps_stored or failing_zones):
         return ()
-    down = {*UNHEALTHY_PHASES, Phase.STOPPED}
-    of_outage = {one.name for one in outage.down_members(context)} if grows else ()
-    members = (
-        one
-        for one in context.by_phase.staying
-        if (classify(one.instance, context.now) in down or one.name in of_outage)
-        and not one.adopted
-        and not is_off_on_purpose(context, one)
+    times: list[tuple[datetime, int]] = []
+    for member in _down_members(context):
+        serial = serial_of(member.name) or 0
+        if records_all or serial in stored or member.instance.zone in failing_zones:
+            times.append(
+                (stored.get(serial) or tag_values.next_minute(context.since(member)), serial)
+            )
+    return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+
+
+def _down_members(context: PlanningContext) -> Iterator[Member]:
+    """Yield the VMs with a serial number that are down, although nobody wants that."""
+    grows = context.fleet.grows_after_zone_loss
+    in_outage = {member.name for member in outage.down_members(context)} if grows else set()
+    for member in context.by_phase.staying:
+        is_down = classify(member.instance, context.now) in _DOWN or member.name in in_outage
+        if not is_down or member.adopted or is_off_on_purpose(context, member):
+            continue
+        mark = context.marks.get(member.name)
         # After a request, the time starts again.
-        if not (
-            one.name in context.marks
-            and context.marks[one.name].is_in_progress(one.instance, context.now)
-        )
-    )
-    found = (
-        (serial, stored.get(serial) or tag_values.next_minute(context.since(one)))
-        for one in members
-        if (serial := serial_of(one.name) or 0) in stored
-        or is_added
-        or one.instance.zone in failing
-    )
-    return tuple(sorted(found, key=lambda one: one[::-1])[:MAX_NOT_SERVING])
+        is_requested = mark is not None and mark.is_in_progress(member.instance, context.now)
+        if not is_requested:
+            yield member

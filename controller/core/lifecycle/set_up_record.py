@@ -24,17 +24,22 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     """
     if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
         return ""
-    created = [one for one in context.observed.managed if not one.adopted and serial_of(one.name)]
-    done = {one.name for one in created if one.set_up or _has_all(context, one)}
-    has_news = any(one.name in done and not one.set_up for one in created)
-    is_busy = draft.installing or any(isinstance(step, Install) for step in draft.steps)
-    # Without the tag, nothing would show after its removal that an extension had failed.
+    created = [vm for vm in context.observed.managed if not vm.adopted and serial_of(vm.name)]
+    done = {vm.name for vm in created if vm.set_up or _has_all(context, vm)}
+
+    has_news = any(vm.name in done and not vm.set_up for vm in created)
+    is_installing = draft.installing or any(isinstance(step, Install) for step in draft.steps)
+    needs_update = has_news and not is_installing
+
     is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
-    is_needed = is_creating or any(has_failed_extension(one.instance) for one in created)
-    if not (has_news and not is_busy) and not (_is_missing(context) and is_needed):
+    # Without the tag, nothing would show after its removal that an extension had failed.
+    has_failure = any(has_failed_extension(vm.instance) for vm in created)
+    needs_first_value = _is_missing(context) and (is_creating or has_failure)
+
+    if not (needs_update or needs_first_value):
         return ""
     below = context.open_serials.serials.floor
-    pending = {serial_of(one.name) or 0 for one in created if one.name not in done}
+    pending = {serial_of(vm.name) or 0 for vm in created if vm.name not in done}
     return format_set_up(below, {serial for serial in pending if serial < below})
 
 

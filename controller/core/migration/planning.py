@@ -172,32 +172,41 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
 
 
 def _forward(state: State, marked: Sequence[MarkedVm], new: int) -> _Work:
-    _, missing = budget_of(state.fleet)
-    # Marked VMs count as serving at first, so that it is checked again whether they can be spared.
-    floor = _Floor(
-        needed=max(state.old_needed(new + missing), 0 if new else 1),
-        on={one.name for one in state.vms if is_on(one)},
-        possible={one.name for one in state.vms if may_serve(one)},
-        serving={one.name for one in state.serving()}
-        | {one.vm.name for one in marked if state.works(one.vm)},
-    )
+    """Take old VMs out of service, as far as the ``new`` VMs that serve can replace them."""
+    floor = _floor(state, marked, new)
     why = f"{counted(new, 'VM')} of the fleet and the other old VMs serve in its place"
-    work = _Work({})
-    for one in marked:
-        if not is_on(one.vm):
-            work.marked[one.vm.name] = one.stay_off()
-        elif not protection(state, one.vm) and floor.take(one.vm):
-            work.marked[one.vm.name] = one.leave(why)
-        else:
-            work.marked[one.vm.name] = one.restore()
-    others = [one for one in state.vms if is_on(one) and one.name not in work.marked]
-    kept = {one.name: found for one in others if (found := protection(state, one))}
-    free = [one for one in others if one.name not in kept]
-    pause = closed_window(state) or _per_hour(state)
-    if free and not pause:
-        work.new = _next_vms(state, free, floor, [one.vm for one in marked])
-    work.waits = [pause] if free and pause else [] if free else list(kept.values())
+    work = _Work({old.vm.name: _way_forward(state, old, floor, why) for old in marked})
+    unmarked = [vm for vm in state.vms if is_on(vm) and vm.name not in work.marked]
+    protected = {vm.name: blocked for vm in unmarked if (blocked := protection(state, vm))}
+    free = [vm for vm in unmarked if vm.name not in protected]
+    if not free:
+        work.waits = list(protected.values())
+    elif pause := closed_window(state) or _per_hour(state):
+        work.waits = [pause]
+    else:
+        work.new = _next_vms(state, free, floor, [old.vm for old in marked])
     return work
+
+
+def _floor(state: State, marked: Sequence[MarkedVm], new: int) -> _Floor:
+    _, may_be_missing = budget_of(state.fleet)
+    # The last old VM stays until a new one serves, whatever the budget allows.
+    at_least = 0 if new else 1
+    # Marked VMs count as serving at first, so that it is checked again whether they can be spared.
+    marked_and_working = {old.vm.name for old in marked if state.works(old.vm)}
+    return _Floor(
+        needed=max(state.old_needed(new + may_be_missing), at_least),
+        on={vm.name for vm in state.vms if is_on(vm)},
+        possible={vm.name for vm in state.vms if may_serve(vm)},
+        serving={vm.name for vm in state.serving()} | marked_and_working,
+    )
+
+
+def _way_forward(state: State, old: MarkedVm, floor: _Floor, why: str) -> Next:
+    if not is_on(old.vm):
+        return old.stay_off()
+    can_be_spared = not protection(state, old.vm) and floor.take(old.vm)
+    return old.leave(why) if can_be_spared else old.restore()
 
 
 def _next_vms(

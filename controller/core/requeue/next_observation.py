@@ -47,29 +47,56 @@ def seconds_to_next_observation(context: PlanningContext, draft: PlanDraft) -> i
 
 
 def _usual_seconds(context: PlanningContext, draft: PlanDraft) -> int:
-    has_begun = any(one.stage not in {Stage.PENDING, Stage.RESTING} for one in draft.disruptions)
-    has_begun |= draft.migration is not None and draft.migration.is_running and not draft.blocked
-    if draft.steps or has_begun or draft.leaving is not None:
+    if _is_acting(draft):
         return ACTING_SECONDS
-    by_phase = context.by_phase
-    is_starting = any((draft.installing, draft.warming, draft.preparing, draft.unadmitted))
-    members = by_phase.creating or by_phase.deleting or is_starting
-    serials = context.open_serials
-    unsettled = not serials.closed and (not serials.all_listed or serials.can_close)
-    if members or fleet_deletion.is_set_deleting(context) or unsettled:
+    if _is_settling(context, draft):
         return SETTLING_SECONDS
-    if any(
-        is_being_stopped(member.instance) for member in by_phase.staying if not member.is_normal
-    ):
+    if _is_stopping(context):
         return STOPPING_SECONDS
-    in_step = any(
-        pool.replicas and steps.present_step(context.fleet, one)
-        for pool, one in advance.running(context)
-    )
-    if in_step or advance.all_outdated(context) or context.lost:
+    if _is_rolling(context) or context.lost:
         return ROLLING_SECONDS
-    waits = (one.waits for one in draft.disruptions if one.waits)
-    moments = (*(one.until for one in (*draft.blocked, *waits)), serials.late_retries_until)
-    ends = [moment for moment in (*moments, *draft.grace_ends) if moment is not None]
-    wait = min(((end - context.now).total_seconds() for end in ends), default=LONGEST_WAIT_SECONDS)
+    return _seconds_to_first_deadline(context, draft)
+
+
+def _is_acting(draft: PlanDraft) -> bool:
+    has_changes = bool(draft.steps) or draft.leaving is not None
+    is_disrupting = any(
+        disruption.stage not in {Stage.PENDING, Stage.RESTING} for disruption in draft.disruptions
+    )
+    is_migrating = draft.migration is not None and draft.migration.is_running and not draft.blocked
+    return has_changes or is_disrupting or is_migrating
+
+
+def _is_settling(context: PlanningContext, draft: PlanDraft) -> bool:
+    by_phase, serials = context.by_phase, context.open_serials
+    is_starting = any(
+        (by_phase.creating, draft.installing, draft.warming, draft.preparing, draft.unadmitted)
+    )
+    is_deleting = bool(by_phase.deleting) or fleet_deletion.is_set_deleting(context)
+    awaits_serials = not serials.closed and (not serials.all_listed or serials.can_close)
+    return is_starting or is_deleting or awaits_serials
+
+
+def _is_stopping(context: PlanningContext) -> bool:
+    unusual = (member for member in context.by_phase.staying if not member.is_normal)
+    return any(is_being_stopped(member.instance) for member in unusual)
+
+
+def _is_rolling(context: PlanningContext) -> bool:
+    is_in_step = any(
+        pool.replicas and steps.present_step(context.fleet, progress)
+        for pool, progress in advance.running(context)
+    )
+    return is_in_step or bool(advance.all_outdated(context))
+
+
+def _seconds_to_first_deadline(context: PlanningContext, draft: PlanDraft) -> int:
+    waits = (disruption.waits for disruption in draft.disruptions if disruption.waits)
+    deadlines = (
+        *(blocked.until for blocked in (*draft.blocked, *waits)),
+        context.open_serials.late_retries_until,
+        *draft.grace_ends,
+    )
+    seconds = ((end - context.now).total_seconds() for end in deadlines if end is not None)
+    wait = min(seconds, default=LONGEST_WAIT_SECONDS)
     return int(min(max(wait, SETTLING_SECONDS), LONGEST_WAIT_SECONDS))
