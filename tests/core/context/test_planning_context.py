@@ -7,8 +7,16 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.context.planning_context import build_context
+from controller.core.context.planning_context import (
+    UNDECIDED,
+    Decisions,
+    PlanningContext,
+    build_context,
+    once_per_context,
+    once_per_decisions,
+)
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Reason
 from controller.core.placement.spread import Cell
 from controller.spec.values import Placement
 from providers.base import PowerState, Priority
@@ -66,3 +74,36 @@ def test_deleted_fleet_adopts_no_vm(absent: bool, adopted: list[str]) -> None:
     seen = observed([a_member(9, name="legacy", owned=False)])
     context = build_context(a_fleet(1, adopt=("legacy",), absent=absent), seen, Memory(), NOW)
     assert [one.name for one in context.adopting] == adopted
+
+
+REPLACING = Decisions(replacing={"web-000001": Reason.DRIFTED})
+
+
+def test_facts_are_computed_once_and_without_decisions() -> None:
+    """A function of the facts sees no decisions even if it is first called after them, and runs again only for other facts."""
+    seen: list[Decisions] = []
+
+    @once_per_context
+    def count(context: PlanningContext) -> int:
+        seen.append(context.decisions)
+        return context.fleet.replicas
+
+    context = build_context(a_fleet(3), observed(members_in({"1": 3})), Memory(), NOW)
+    decided = context.with_decisions(REPLACING)
+    assert (count(decided), count(context), seen) == (3, 3, [UNDECIDED])
+    assert (count(replace(decided, fleet=a_fleet(5))), seen) == (5, [UNDECIDED, UNDECIDED])
+
+
+def test_results_of_decisions_are_not_inherited() -> None:
+    """A function that reads decisions is computed again for other decisions."""
+
+    @once_per_decisions
+    def replaced(context: PlanningContext) -> list[str]:
+        return list(context.decisions.replacing)
+
+    context = build_context(a_fleet(3), observed(members_in({"1": 3})), Memory(), NOW)
+    assert replaced(context) == []
+    decided = context.with_decisions(REPLACING)
+    assert replaced(decided) == ["web-000001"]
+    assert replaced(decided) is replaced(decided)
+    assert replaced(decided.with_decisions(Decisions())) == []
