@@ -218,7 +218,7 @@ PHASES = (
         above_limit.delete,
         applies=above_limit.applies,
     ),
-    # --- Scaling: after all of the above, which decide what is compared with the replicas ---
+    # --- Scaling: after the group above, which decides what is compared with the replicas ---
     PlanPhase(
         "scale slots",
         Mode.NORMAL,
@@ -262,7 +262,7 @@ PHASES = (
     PlanPhase("ask whether new voters are admitted", Mode.NORMAL, admission.ask_voters),
     # After deletions and restarts: their VMs get no extension.
     PlanPhase("install extensions", Mode.NORMAL, extensions.install),
-    # These two come after the other changes of members, and leave out each VM that has a step already.
+    # These two come after the phases that delete, restart or change members, and leave out those VMs.
     PlanPhase("apply spec.tags", Mode.NORMAL, member_tags.update_tags),
     PlanPhase(
         "untag substitutes that stay for good",
@@ -303,7 +303,7 @@ PHASES = (
         partial(migration.migrate, acts=False),
         applies=migration.is_in_use,
     ),
-    # After all deletions: it withdraws those that have failed recently, whichever phase has added them.
+    # After all deletions of members: it withdraws those that have failed recently.
     PlanPhase("postpone deletions that have failed", Mode.ANY, failed_deletions.postpone),
     # After that: it judges the spread that the remaining deletions and the creations leave.
     PlanPhase("report spare VMs", Mode.ANY, spare.add_notes, applies=spare.is_wanted),
@@ -315,4 +315,4 @@ PHASES = (
         applies=subnet_choice.has_subnets,
     ),
 )
-"""The order is part of the behaviour: it is the order of the steps in the plan, which its hash covers."""
+"""The order is part of the behaviour: it also is the order of the steps and blocked changes of a plan."""
