@@ -12,7 +12,7 @@ from controller.core.acceptance.acceptance import FreezeReason
 from controller.core.cleanup import orphans
 from controller.core.companions.backup import without_member
 from controller.core.guard import cleanup
-from controller.core.guard_proposal import Proposal
+from controller.core.guard.proposal import Proposal
 from controller.core.lifecycle import unlisted
 from controller.core.model import tags
 from controller.core.model.observed import Memory

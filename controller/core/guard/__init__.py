@@ -26,7 +26,7 @@ from controller.core.guard import companions as guard_companions
 from controller.core.guard import quarantine as guard_quarantine
 from controller.core.guard import workers as guard_workers
 from controller.core.guard import zone_loss as guard_zone_loss
-from controller.core.guard_proposal import Proposal
+from controller.core.guard.proposal import Proposal
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Reason

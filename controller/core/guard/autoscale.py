@@ -14,7 +14,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.guard_proposal import Proposal
+    from controller.core.guard.proposal import Proposal
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
 

@@ -16,7 +16,7 @@ from providers.migration import OldVmAction
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.guard_proposal import Proposal
+    from controller.core.guard.proposal import Proposal
     from controller.core.model.disruptions import Migrate
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan

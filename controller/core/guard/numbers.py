@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from datetime import datetime
 
-    from controller.core.guard_proposal import Proposal
+    from controller.core.guard.proposal import Proposal
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet

@@ -11,7 +11,7 @@ from controller.core.model.reasons import Reason
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.guard_proposal import Proposal
+    from controller.core.guard.proposal import Proposal
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import datetime
 
-    from controller.core.guard_proposal import Proposal
+    from controller.core.guard.proposal import Proposal
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.steps import Plan
 

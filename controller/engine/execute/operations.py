@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context import failed_requests, memory_updates
 from controller.core.disruption import marks
 from controller.core.guard import migration
-from controller.core.guard_proposal import Proposal
+from controller.core.guard.proposal import Proposal
 from controller.core.migration.old_vm import failure_kind, failure_subject
 from controller.core.model import tag_values
 from controller.core.model.observed import FailedRequest
