@@ -12,11 +12,12 @@ Names of files and users that are not UTF-8 become text here: ``J\xf6rg``. Other
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.formats.escapes import decoded
 from controller.formats.secret_patterns import find_secrets
 from controller.spec.yaml.secrets import MASK, is_secret_key
 
@@ -47,6 +48,26 @@ _TIME = re.compile(r"[0-9-]{10}T[0-9:.+Z-]{8,21}")
 """Times are too many for the cache, and contain no secret."""
 
 _NO_TEXT = frozenset({type(None), bool, int, float})
+
+_ESCAPE = re.compile(
+    r"%([0-9a-fA-F]{2})|\\(?:u([0-9a-fA-F]{4})|x([0-9a-fA-F]{2})|([\"'\\/nrt]))|&(amp|quot|apos|lt|gt|#3[489]|#x2[267]);"
+)
+_CHARACTERS = {
+    "n": "\n",
+    "r": "\r",
+    "t": "\t",
+    "amp": "&",
+    "quot": '"',
+    "apos": "'",
+    "lt": "<",
+    "gt": ">",
+    "#34": '"',
+    "#38": "&",
+    "#39": "'",
+    "#x22": '"',
+    "#x26": "&",
+    "#x27": "'",
+}
 
 
 class ByName(dict[str, "Json"]):
@@ -131,3 +152,44 @@ def _masked(key: str, value: Json) -> Json:
         approval = key == "token" and isinstance(value, str) and _APPROVAL.fullmatch(value)
         return value if approval else MASK
     return redact(value)
+
+
+@dataclass(frozen=True, slots=True)
+class Decoded:
+    """A text without one level of escapes.
+
+    ``escapes`` are the positions of decoded characters in ``text``, ``ends`` the positions after their escapes in the
+    original.
+    """
+
+    text: str
+    escapes: tuple[int, ...]
+    ends: tuple[int, ...]
+
+    def position(self, at: int) -> int:
+        """Return where the character at a position of ``text`` begins in the original."""
+        before = bisect_left(self.escapes, at) - 1
+        return at if before < 0 else self.ends[before] + at - self.escapes[before] - 1
+
+
+def decoded(text: str) -> Decoded | None:
+    """Decode one level of escapes; None if there are none."""
+    if not ("%" in text or "\\" in text or "&" in text):
+        return None
+    parts: list[str] = []
+    escapes: list[int] = []
+    ends: list[int] = []
+    start = length = 0
+    for found in _ESCAPE.finditer(text):
+        parts += (text[start : found.start()], _character(found))
+        length += found.start() - start + 1
+        start = found.end()
+        escapes.append(length - 1)
+        ends.append(start)
+    return Decoded("".join((*parts, text[start:])), tuple(escapes), tuple(ends)) if ends else None
+
+
+def _character(found: re.Match[str]) -> str:
+    code = found[1] or found[2] or found[3]
+    name = found[4] or found[5]
+    return chr(int(code, 16)) if code else _CHARACTERS.get(name, name)

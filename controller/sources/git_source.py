@@ -18,7 +18,8 @@ from typing import TYPE_CHECKING
 from controller.sources.base import Revision, Snapshot, SourceErrorCode, SourceReadError
 from controller.sources.commit_files import CommitFiles
 from controller.sources.commit_tree import Tree
-from controller.sources.git_activity import find_repository
+from controller.sources.first_boot_files import read_referenced_file
+from controller.sources.git_activity import find_repository, operation_in_progress
 from controller.sources.git_command import GitError, GitNotFoundError, GitResult, git, open_objects
 from controller.sources.links import links_on, nearest_directory
 from controller.sources.snapshots import (
@@ -27,12 +28,14 @@ from controller.sources.snapshots import (
     no_fleets_error,
     to_snapshot,
 )
-from controller.sources.work_tree import uncommitted_files
+from controller.sources.spec_files import read_sources
 from controller.spec.compile import CompileCache
 from controller.spec.yaml.source import FileRefusedError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
+
+    from controller.spec.yaml.source import SourceFile
 
 _COMMIT = re.compile(r"[0-9a-f]{40}(?:[0-9a-f]{24})?")
 _ANCESTRY_TIMEOUT_SECONDS = 10.0
@@ -293,3 +296,45 @@ def _git_directories(place: RepositoryPaths) -> Iterator[Path]:
 def _shown(start: Path) -> str:
     found = find_repository(start)
     return shlex.quote(str(found if found is not None else start))
+
+
+def uncommitted_files(snapshot: Snapshot) -> tuple[str, ...]:
+    """Return the spec files, and files that specs name, whose content differs from the commit, sorted by path.
+
+    The files are only read: git itself could run filter programs that the repository configures. The result is empty
+    while git is changing the files, and without a work tree.
+    """
+    found = _by_path(read_sources([snapshot.root]).files)
+    if not found or operation_in_progress(Path(snapshot.root)) is not None:
+        return ()
+    committed = _by_path(snapshot.files)
+    differing = {
+        path
+        for path in found.keys() | committed.keys()
+        if path not in found
+        or path not in committed
+        or not _is_same(found[path].content, committed[path].content)
+    }
+    for (path, relative), content in snapshot.referenced.items():
+        source = found.get(str(Path(path)))
+        if isinstance(content, str) or source is None:
+            continue
+        if not _is_same(_referenced(source, relative), content):
+            differing.add(str(Path(path).parent / relative))
+    return tuple(sorted(differing))
+
+
+def _by_path(files: Iterable[SourceFile]) -> dict[str, SourceFile]:
+    return {str(Path(one.path)): one for one in files}
+
+
+def _referenced(source: SourceFile, relative: str) -> bytes:
+    try:
+        return read_referenced_file(source, relative)
+    except FileRefusedError:
+        return b""
+
+
+def _is_same(one: bytes, other: bytes) -> bool:
+    """Compare without regard to line ends, which git can be configured to convert."""
+    return one.replace(b"\r\n", b"\n") == other.replace(b"\r\n", b"\n")

@@ -10,15 +10,15 @@ import msgspec
 from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_list, read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
+from providers.azure.states import power_state, provisioning_state
 from providers.azure.views import decode
-from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it
-from providers.azure.vm_states import StatePage, states_of
+from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec reads the annotations
 from providers.base import ScaleSetRef
 from providers.early_warnings import CapacityReservation
 from providers.errors import NotFound, ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping, Sequence
+    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
     from providers.azure.http.pipeline import Connection
     from providers.base import Document
@@ -168,3 +168,43 @@ async def list_reservations(
         )
         for row in rows
     ]
+
+
+class _Status(msgspec.Struct, frozen=True):
+    code: str = ""
+
+
+class _View(msgspec.Struct, frozen=True):
+    statuses: tuple[_Status, ...] = ()
+
+
+class _Properties(msgspec.Struct, frozen=True, rename="camel"):
+    provisioning_state: str = ""
+    instance_view: _View = _View()
+
+
+class _Row(msgspec.Struct, frozen=True):
+    id: str
+    properties: _Properties = _Properties()
+
+
+class StatePage(msgspec.Struct, frozen=True, rename="camel"):
+    """One page of the list."""
+
+    value: list[_Row]
+    next_link: str | None = None
+
+
+def states_of(rows: Iterable[_Row]) -> dict[str, VmState]:
+    """The state of each VM, by its ARM id in lower case."""
+    return {row.id.lower(): _state(row.properties) for row in rows}
+
+
+def _state(properties: _Properties) -> VmState:
+    # Codes look like ProvisioningState/failed/AllocationFailed and PowerState/running.
+    codes = {
+        kind.lower(): rest.partition("/")[0]
+        for kind, _, rest in (one.code.partition("/") for one in properties.instance_view.statuses)
+    }
+    provisioning = properties.provisioning_state or codes.get("provisioningstate", "")
+    return provisioning_state(provisioning), power_state(codes.get("powerstate", ""))

@@ -9,11 +9,10 @@ from collections.abc import Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
-from providers.emulator import skipped_waits
 from providers.emulator.certificate import make_certificates
-from providers.emulator.fixture_credentials import AsyncCredential, Credential
+from providers.emulator.deployments.runs import deployments_of
 from providers.emulator.http.emulator import Settings
 from providers.emulator.pipeline import answer
 from providers.emulator.server import ScaledClock, Server
@@ -29,9 +28,14 @@ if TYPE_CHECKING:
     from aiohttp import web
 
     from providers.emulator.http.emulator import Emulator
+    from providers.emulator.http.messages import Reply, Request
 
 Client = TypeVar("Client")
 _CLIENT_ID = "22222222-2222-2222-2222-222222222222"
+
+_STEP_SECONDS = 5.0
+# An operation that a scenario keeps from ending is reported as running after half an hour.
+_MAX_STEPS = 360
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +122,7 @@ class AzureCompute:
             raise ValueError(f"cannot advance by {seconds} seconds; give a number from 0 to 1e9")
 
         async def between_requests() -> datetime:
-            skipped_waits.advance(self._emulator, seconds)
+            advance(self._emulator, seconds)
             return self._emulator.region.clock.now
 
         return asyncio.run_coroutine_threadsafe(between_requests(), self._loop).result()
@@ -134,7 +138,7 @@ def running(options: Options, directory: Path, now: datetime) -> Iterator[AzureC
     ca_file, context = make_certificates(directory, "localhost", now)
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="azure_compute", daemon=True)
-    respond = skipped_waits.answer_without_waiting if options.skip_waits else answer
+    respond = answer_without_waiting if options.skip_waits else answer
     server = Server(emulator, clock=ScaledClock(emulator, loop.time), respond=respond)
     thread.start()
     try:
@@ -169,3 +173,73 @@ def _scenario(given: str | Path | Mapping[str, object] | None) -> Scenario:
         "spec": dict(given),
     }
     return scenario_file.parse_scenario(json.dumps(document), "scenario")
+
+
+class Token(NamedTuple):
+    """What the SDKs call an ``AccessToken``. ``expires_on`` is in seconds since 1970."""
+
+    token: str = "emulator"  # noqa: S105 -- any text is accepted
+    expires_on: int = 2**33
+
+
+class Credential:
+    """For synchronous clients."""
+
+    def get_token(self, *_scopes: str, **_options: object) -> Token:
+        """Return a token that does not expire."""
+        return Token()
+
+    def close(self) -> None:
+        """Do nothing; there is no connection."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.close()
+
+
+class AsyncCredential:
+    """For the clients in the ``aio`` modules."""
+
+    async def get_token(self, *_scopes: str, **_options: object) -> Token:
+        """Return a token that does not expire."""
+        return Token()
+
+    async def close(self) -> None:
+        """Do nothing; there is no connection."""
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
+
+
+def answer_without_waiting(emulator: Emulator, request: Request) -> Reply:
+    """Answer a request. If it polls an operation, advance the clock until that has ended."""
+    reply = answer(emulator, request)
+    for _ in range(_MAX_STEPS if request.method == "GET" else 0):
+        if not _asks_to_wait(reply):
+            break
+        emulator.region.clock.advance(_STEP_SECONDS)
+        reply = answer(emulator, request)
+    if not _asks_to_wait(reply):
+        return reply
+    # Some SDKs wait before their first poll. With 0 they would wait for their default of 30 seconds.
+    return replace(reply, headers={**reply.headers, "Retry-After": "1"})
+
+
+def _asks_to_wait(reply: Reply) -> bool:
+    return reply.status < 300 and "Retry-After" in reply.headers
+
+
+def advance(emulator: Emulator, seconds: float) -> None:
+    """Advance the clock. While a deployment is running it moves in steps, so that each resource starts in time."""
+    deployments = deployments_of(emulator)
+    while seconds > 0:
+        deployments.run_due_steps()
+        step = min(seconds, _STEP_SECONDS) if deployments.is_active else seconds
+        emulator.region.clock.advance(step)
+        emulator.world.run_due_events()
+        seconds -= step

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
 from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
 from providers.images import ImageKind, parse_image
-from providers.simulated import old_sets, slot_resources, summaries
+from providers.simulated import old_sets, slot_resources
 from providers.simulated.companion_provider import SimulatedCompanions
-from providers.simulated.world import images, metrics
+from providers.simulated.world import images, instances, metrics
 from providers.simulated.world.scenario import Call
+from providers.summary import VmSummary
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -37,7 +39,6 @@ if TYPE_CHECKING:
     from providers.simulated.region import SimulatedRegion
     from providers.simulated.world.world import World
     from providers.slots import DiskGrowth, ResourceRequest, SlotResource
-    from providers.summary import VmSummary
 
 T = TypeVar("T")
 
@@ -75,7 +76,7 @@ class SimulatedProvider(SimulatedCompanions):
 
     async def summarize(self, subscriptions: Sequence[str]) -> Mapping[str, VmSummary]:
         """Count the VMs of all scale sets."""
-        return summaries.summarize(self.region.world, subscriptions)
+        return summarize(self.region.world, subscriptions)
 
     async def catalog(
         self, subscription: str, location: str, network: NetworkQuestion | None = None
@@ -206,3 +207,16 @@ class SimulatedProvider(SimulatedCompanions):
         finally:
             if self._on_change is not None and self.region.world.changes != before:
                 self._on_change(self.region)
+
+
+def summarize(world: World, subscriptions: Sequence[str]) -> dict[str, VmSummary]:
+    """The summary of each scale set of these subscriptions that has VMs."""
+    world.run_due_events()
+    wanted, clock, scenario = {one.lower() for one in subscriptions}, world.clock, world.scenario
+    found: dict[str, VmSummary] = {}
+    for key, scale_set in world.sets.items():
+        records = world.vms.members(scale_set.ref)
+        if records and scale_set.ref.subscription.lower() in wanted:
+            counts = Counter([instances.states(one, clock, scenario) for one in records])
+            found[key] = VmSummary(dict(counts), clock.at(max(one.created_at for one in records)))
+    return found

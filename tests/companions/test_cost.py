@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.cli.options.load_prices import load_prices
+from controller.cli.options.prices import load_prices
 from controller.core.cost.estimate import with_cost
 from providers.base import PowerOperation
 from tests.companions.price_list import PAGES, WANTED

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.options.load_prices import load_prices
+from controller.cli.options.prices import load_prices
 from controller.cli.output.exit_codes import CommandError
 from controller.formats.views.cost import money, source_sentence
 from providers.base import Priority

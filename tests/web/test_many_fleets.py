@@ -17,7 +17,7 @@ from aiohttp.test_utils import TestClient, TestServer
 from prometheus_client.openmetrics.exposition import generate_latest
 
 from controller.cli.handlers.daemon_client import PAGE_ITEMS
-from controller.cli.handlers.rendered_ahead import INTERVAL_SECONDS, keep_rendered, render_changed
+from controller.cli.handlers.run import INTERVAL_SECONDS, keep_rendered, render_changed
 from controller.core.acceptance.accepted_specs import AcceptedSpecs, Freeze, FreezeReason
 from controller.web.api import api_routes, fleet_item, instance_items
 from controller.web.fleet_pages import PAGE_FLEETS

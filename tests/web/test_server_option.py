@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 from aiohttp.test_utils import TestServer
 
-from controller.cli.handlers.served_descriptions import ServedDescriptions
+from controller.cli.handlers.run import ServedDescriptions
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.web.api import api_routes
 from controller.web.descriptions import description_routes

@@ -18,11 +18,12 @@ from controller.cli.config.hooks import configured_hooks, configured_metrics, co
 from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.handlers.receivers import check_urls, start_notifications
-from controller.cli.handlers.rendered_ahead import keep_rendered
-from controller.cli.handlers.served_descriptions import ServedDescriptions
-from controller.cli.handlers.spot_notice_server import serve_notices
+from controller.cli.handlers.rollout_status import status_of
 from controller.cli.options.definitions import DEFAULT_STATE
+from controller.cli.output.daemon_text import DaemonDescriptions
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.cli.output.rollout_text import status_document, status_lines
+from controller.cli.output.screen import Screen
 from controller.engine.actions.daemon_actions import DaemonActions
 from controller.engine.daemon.daemon import WORKERS
 from controller.engine.daemon.pass_log import PassLog
@@ -41,6 +42,8 @@ from controller.engine.setup.leases import (
 from controller.engine.setup.preloading import OF_DAEMON, preload
 from controller.engine.setup.sources import open_source, reads_files
 from controller.engine.spot_notices.inbox import Inbox
+from controller.engine.spot_notices.intake import Intake, Trust
+from controller.engine.spot_notices.nonces import Nonces
 from controller.engine.system.clock import WallClock
 from controller.engine.system.heap import limit_heaps, short_pauses
 from controller.engine.system.log_stream import without_blocking
@@ -52,13 +55,19 @@ from controller.engine.system.state_directory import (
 )
 from controller.engine.system.systemd import Notifier
 from controller.engine.system.users import actor_of
+from controller.formats.views.phrases import moment
 from controller.sources.allowed_groups import RestrictedSource
 from controller.web.action_offers import Offers
 from controller.web.action_pages import ActionSetup
-from controller.web.allowed_hosts import AllowedHosts
+from controller.web.allowed_hosts import ANY, AllowedHosts
+from controller.web.api import fleet_text, fleet_work
+from controller.web.fleet_cards import card_of, fleet_rows, health_in
+from controller.web.fleet_pages import PAGE_FLEETS
 from controller.web.metrics import Metrics, MetricsSnapshot
 from controller.web.routes import ServerContext, pages_of, routes_of
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
+from controller.web.slices import SLICE_VMS, in_slices
+from controller.web.spot_notices import NoticeRoutes
 from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
@@ -68,18 +77,25 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.spot_notices import NoticeOptions
     from controller.cli.output.printer import Printer
+    from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.engine.lease.fleet_lease import FleetLease
     from controller.engine.setup.compose import Composition
     from controller.engine.setup.leases import LeaseSettings
     from controller.engine.setup.sources import SourceKind
+    from controller.engine.system.clock import MonotonicClock
     from controller.engine.system.state_directory import StateDirectory
     from controller.sources.allowed_groups import AllowedGroup
     from controller.sources.base import SpecSource
     from controller.spec.compile import CompileCache
     from controller.web.identity import Access
     from controller.web.status_pages import StatusPages
+    from providers.base import Document
 
 _LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
+
+INTERVAL_SECONDS = 10.0
+MANY_FLEETS = 100
+"""Fewer fleets are rendered quickly enough at the first request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -368,3 +384,63 @@ class _Run:
         if completed:
             return Exit.DONE
         return Exit.INTERRUPTED if self.received is signal.SIGINT else Exit.TERMINATED
+
+
+async def keep_rendered(store: StateStore, pages: StatusPages, clock: MonotonicClock) -> None:
+    """Prepare the start page once the daemon is ready, and render the fleets that have changed, until cancelled."""
+    while True:
+        await clock.sleep(INTERVAL_SECONDS)
+        if store.view().ready:
+            await pages.prepare()
+        if len(store.view().fleets) >= MANY_FLEETS:
+            await render_changed(store)
+
+
+async def render_changed(store: StateStore) -> None:
+    """Render each fleet that has changed since it was last rendered, and the pictures of the first page."""
+    keys = [state.key for state in store.view().fleets]
+    async for state in in_slices(filter(None, map(store.fleet, keys)), fleet_work):
+        fleet_text(state, is_behind=False)
+        health_in(state)
+    first_page = [row.state for row in fleet_rows(store.view())[:PAGE_FLEETS]]
+    async for state in in_slices(first_page, lambda _: SLICE_VMS // 5):
+        card_of(state)
+
+
+class ServedDescriptions(DaemonDescriptions):
+    """Adds the status of rollouts, from the last pass of the daemon."""
+
+    def rollout(self, state: FleetState, width: int) -> tuple[str, Document]:
+        """Return the text and the document of ``rollout status``. Raises LookupError if there is no plan."""
+        fleet, report = state.accepted_spec.fleet, state.last_plan_report
+        if fleet is None or report is None or report.status is None:
+            raise LookupError(f"fleet {state.label} has not been observed yet")
+        screen, freeze = Screen().with_columns(width), state.accepted_spec.freeze
+        notes = [f"The fleet is frozen: {freeze.detail}"] if freeze else []
+        if state.has_new_spec or report is not state.report:
+            notes.append(
+                f"This is the state of {moment(report.ended_at)}; no pass has succeeded since."
+            )
+        status = status_of(replace(fleet, label=state.label), report)
+        lines = [*status_lines(status, screen), *(screen.wrap(one, "  ") for one in notes)]
+        return "\n".join(lines), {**status_document(status), "notes": [*notes]}
+
+
+async def serve_notices(
+    options: NoticeOptions, service: Service, inbox: Inbox, log: PassLog, settings: ServerSettings
+) -> StatusServer:
+    """Start listening. Raises ``CommandError``."""
+    real, (host, port) = WallClock(), options.listen
+    trust = Trust(options.authorities, options.signer, lambda: real.now)
+    routes = NoticeRoutes(
+        Intake(service, inbox, Nonces(lambda: real.elapsed), trust),
+        lambda: real.elapsed,
+        lambda **facts: log.line("notice", service.deps.clock.now, **facts),
+    )
+    # It shows nothing that a website could read through a browser, so VMs may use any name for it.
+    settings = replace(settings, hosts=AllowedHosts(frozenset({ANY})))
+    try:
+        return await StatusServer.start(host, port, routes.routes(), settings)
+    except OSError as error:
+        words = f"cannot listen on {host}:{port}: {error.strerror or error}"
+        raise CommandError(words, hint="choose another address with --notice-listen") from error

@@ -11,7 +11,6 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.cleanup.delete_options import is_retained
 from controller.core.cleanup.orphans import orphan_names
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
@@ -20,6 +19,7 @@ from controller.core.protection import limits, suspension
 from controller.core.protection.locks import deletion_lock
 from controller.spec.values import Process
 from providers.base import OrphanKind
+from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed
-    from controller.spec.values import Fleet
-    from providers.base import Lock, OrphanedResource, ScaleSetSnapshot
+    from controller.spec.values import Fleet, Template
+    from providers.base import Document, Lock, OrphanedResource, ScaleSetSnapshot
 
 DELETION_DELAY = timedelta(minutes=30)
 """Time between mark and deletion: ten times as long as Azure reserves the NIC of a deleted VM."""
@@ -42,6 +42,8 @@ A VM's own disks are created after it; the minute allows for inexact clocks.
 MAX_MARKS_PER_PASS = 50
 MAX_UNCERTAIN = 50
 """How many resources are read individually only to be reported."""
+
+_PUBLIC_IP = "publicIPAddressConfiguration"
 
 
 def to_confirm(
@@ -265,3 +267,47 @@ def _some(names: Sequence[str]) -> str:
     """Three names at most, and the number of others."""
     more = f" and {len(names) - 3} more" if len(names) > 3 else ""
     return ", ".join(sorted(names)[:3]) + more
+
+
+def is_retained(fleet: Fleet, resource: OrphanedResource) -> bool:
+    """Whether the spec says that a resource is kept when its VM is deleted.
+
+    A disk has the fingerprint of its template in a tag. If that template is no longer in the spec, the answer is False.
+    Other resources have no such tag: one template that keeps them is enough.
+    """
+    if resource.kind is OrphanKind.DISK:
+        template = _template_of(fleet, resource)
+        return template is not None and _keeps(_disks(template, resource))
+    return any(_keeps(_network_entries(pool.template, resource.kind)) for pool in fleet.pools)
+
+
+def _keeps(entries: list[Document]) -> bool:
+    return not entries or any(entry.get("deleteOption") != "Delete" for entry in entries)
+
+
+def _template_of(fleet: Fleet, disk: OrphanedResource) -> Template | None:
+    fingerprint = disk.tags.get(tags.TEMPLATE)
+    found = (pool.template for pool in fleet.pools if tags.created_from(pool.template, fingerprint))
+    return next(found, None)
+
+
+def _disks(template: Template, disk: OrphanedResource) -> list[Document]:
+    profile = mapping_in(template.document, "storageProfile")
+    return [mapping_in(profile, "osDisk")] if disk.os_disk else mappings_in(profile, "dataDisks")
+
+
+def _network_entries(template: Template, kind: OrphanKind) -> list[Document]:
+    """The properties of the NICs or public IP addresses in a template."""
+    profile = mapping_in(template.document, "networkProfile")
+    nics = [
+        mapping_in(nic, "properties")
+        for nic in mappings_in(profile, "networkInterfaceConfigurations")
+    ]
+    if kind is OrphanKind.INTERFACE:
+        return nics
+    return [
+        mapping_in(configuration, "properties")
+        for nic in nics
+        for entry in mappings_in(nic, "ipConfigurations")
+        if (configuration := mapping_in(mapping_in(entry, "properties"), _PUBLIC_IP))
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -21,7 +22,6 @@ from controller.core.rollout import (
     steps,
     versions,
 )
-from controller.core.rollout.changes import describe_changes
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.core.rollout.progress import Progress
-    from controller.spec.values import Pool
+    from controller.spec.values import Pool, PoolVersion
+    from providers.base import Json
 
 WAITING = "Waiting"
 """The state of a rollout that waits for other fleets, or until its deallocated VMs run."""
@@ -51,6 +52,9 @@ TAGS_LOST = (
 _OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 _ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
 """What the later VMs of every rollout wait for."""
+
+_SHORT = {"storageProfile.imageReference": "image", "storageProfile.osDisk": "osDisk"}
+"""Parts of a template whose values are shown, and their names in the spec."""
 
 
 def find_rollouts(context: PlanningContext, draft: PlanDraft) -> tuple[PoolRollout, ...]:
@@ -349,3 +353,29 @@ def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
         or context.by_phase.deleting
         or draft.leaving is not None
     )
+
+
+def describe_changes(before: PoolVersion, after: PoolVersion) -> tuple[str, ...]:
+    """Return the differences, such as ``image.version 1.2 -> 1.3`` or ``userData``."""
+    old, new = (", ".join(one.name for one in version.sizes) for version in (before, after))
+    sizes = [f"sizes {old} -> {new}"] if sorted(old.lower()) != sorted(new.lower()) else []
+    return (*_differences("", before.template.document, after.template.document), *sizes)
+
+
+def _differences(path: str, before: Json, after: Json) -> Iterator[str]:
+    if before == after:
+        return
+    path = _SHORT.get(path, path)
+    is_shown = path.partition(".")[0] in _SHORT.values()
+    if isinstance(before, Mapping) and isinstance(after, Mapping) and (is_shown or "." not in path):
+        for key in sorted({*before, *after}):
+            yield from _differences(f"{path}.{key}".lstrip("."), before.get(key), after.get(key))
+    elif is_shown and not any(isinstance(one, Mapping | list) for one in (before, after)):
+        yield f"{path} {_value(before)} -> {_value(after)}"
+    else:
+        yield path
+
+
+def _value(value: Json) -> str:
+    """Shorten an ARM id to its last name."""
+    return "none" if value is None else str(value).rpartition("/")[2]

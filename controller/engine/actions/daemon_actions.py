@@ -6,17 +6,21 @@ import asyncio
 from collections import defaultdict
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale import overrides
 from controller.core.autoscale.overrides import with_override
 from controller.core.later_steps import with_later_steps
+from controller.core.model.autoscale import Override
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import MarkSet, Tag
+from controller.core.model.tag_values import with_value
 from controller.core.plan import observe_context, plan
 from controller.core.protection.approvals import is_token_of
 from controller.core.protection.deletion_blockers import hold_of
-from controller.engine.actions import count_override, spec_changes
+from controller.engine.actions import spec_changes
 from controller.engine.actions.hold_tag import held_by_other, hold_problem, hold_tags
 from controller.engine.actions.proposals import ActionError, ActionName, PlanChangedError, Proposal
 from controller.engine.audit.recorded_provider import context_of, with_audit
@@ -26,7 +30,7 @@ from controller.engine.middleware.retry_after import RetryAfterMiddleware
 from controller.engine.observe.fleet import observe_each_member
 from controller.engine.reconciler import run_pass
 from controller.formats.views.observed_fleet import ObservedFleet
-from controller.formats.views.phrases import moment
+from controller.formats.views.phrases import counted, moment
 from controller.formats.views.plan_rows import PlanView
 from controller.sources.base import referenced_file
 from controller.sources.spec_edit import (
@@ -44,8 +48,9 @@ from providers.errors import OutcomeUnknown, ProviderError
 from providers.shielding import shield
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Iterator, Mapping
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed
     from controller.engine.actions.proposals import ActionRequest
     from controller.engine.daemon.last_good_specs import SpecText
@@ -53,7 +58,7 @@ if TYPE_CHECKING:
     from controller.engine.daemon.state_store import FleetState
     from controller.engine.pass_report import PassReport
     from controller.sources.spec_edit import SpecEdit
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
     from providers.base import Provider
 
 PLAN_SECONDS = 60.0
@@ -64,6 +69,8 @@ _ELSEWHERE = {
     "link": "The daemon reads this spec from a ConfigMap or another link that is replaced on updates. "
     "Make this edit where the spec comes from.",
 }
+
+LONGEST = timedelta(days=90)
 
 
 class DaemonActions:
@@ -202,15 +209,15 @@ class DaemonActions:
     async def _override(self, request: ActionRequest, state: FleetState, fleet: Fleet) -> Proposal:
         report, observed = await self._observe(state, fleet)
         context = observe_context(fleet, observed, report.memory, observed.observed_at)
-        pool, override = count_override.override_for(request, context)
-        changed = count_override.with_tags(observed, with_override(context, pool, override))
+        pool, override = override_for(request, context)
+        changed = with_tags(observed, with_override(context, pool, override))
         return Proposal(
             request=request,
             fleet=fleet,
-            what=count_override.sentence(pool, override),
+            what=sentence(pool, override),
             view=await self._view(fleet, report, changed),
             scale_set=changed.scale_set,
-            warnings=tuple(count_override.warnings(context, pool, override)),
+            warnings=tuple(warnings(context, pool, override)),
             report=report,
         )
 
@@ -338,3 +345,47 @@ def _hold_of(request: ActionRequest, observed: Observed) -> Hold | None:
     if problem := hold_problem(hold, "your name", "the reason"):
         raise ActionError(problem)
     return hold
+
+
+def override_for(request: ActionRequest, context: PlanningContext) -> tuple[Pool, Override]:
+    """Return the override that a request asks for, and its pool. Raises ``ActionError``."""
+    pool = next((one for one in context.fleet.pools if one.name == request.pool), None)
+    if pool is None:
+        raise ActionError(f"fleet {context.fleet.title} has no pool {request.pool!r}")
+    if request.until is None:
+        raise ActionError("the number of VMs is autoscaled, so an override needs an end time")
+    if not context.now < request.until <= context.now + LONGEST:
+        raise ActionError(
+            f"the end must be in the next {LONGEST.days} days: it is now {moment(context.now)}"
+        )
+    until = request.until.replace(second=0)
+    override = Override(request.replicas, until, request.person.name, request.reason)
+    if why := overrides.refusal(context, pool, override):
+        raise ActionError(f"it cannot be scaled to {request.replicas}: {why}")
+    return pool, override
+
+
+def sentence(pool: Pool, override: Override) -> str:
+    """Return what the audit trail says about an override."""
+    subject = f" of pool {pool.name}" if pool.name else ""
+    count = counted(override.replicas, "VM")
+    return f"sets an override{subject}: {count} until {moment(override.until)}"
+
+
+def warnings(context: PlanningContext, pool: Pool, override: Override) -> Iterator[str]:
+    """Yield what a person should know before confirming an override."""
+    if consent := overrides.needed_consent(context, pool, override):
+        yield f"{consent}. No further approval is asked for."
+    if previous := overrides.override_of(context, pool):
+        yield f"This replaces the override of {previous.owner}: {counted(previous.replicas, 'VM')} until {moment(previous.until)}."
+
+
+def with_tags(observed: Observed, values: Mapping[str, str]) -> Observed:
+    """Return an observation as it would be after the scale set has got these values. Raises ``ActionError``."""
+    if observed.scale_set is None:
+        raise ActionError("the scale set does not exist yet")
+    tags = dict(observed.scale_set.tags)
+    for name, text in values.items():
+        tags = with_value(tags, name, text)
+    # Counts that the pass has decided from the old tag would hide the new one.
+    return replace(observed, scale_set=replace(observed.scale_set, tags=tags), decided_counts=None)

@@ -17,6 +17,7 @@ import errno
 import hashlib
 import os
 import threading
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
@@ -32,9 +33,9 @@ from controller.engine.audit.trail_files import (
     incomplete_tail,
     sync_directory,
 )
-from controller.engine.audit.trail_lock import LOCK_TIMEOUT_SECONDS, locked
 from controller.engine.system.host import HOST
 from controller.formats.text import time_text
+from providers.private_files import lock_file, open_lock
 from providers.shielding import shield
 
 if TYPE_CHECKING:
@@ -55,6 +56,9 @@ RESERVE_BYTES = 1024 * 1024
 
 _UNREPORTED = ".untold"
 """Suffix of an incomplete record's file until a note has recorded it."""
+
+LOCK_TIMEOUT_SECONDS = 10.0
+"""Records are written in milliseconds, so a longer wait means that the other process is stopped or of version 0.1."""
 
 
 class TrailError(Exception):
@@ -365,3 +369,15 @@ def _resolve(future: asyncio.Future[Record], found: Record | TrailError) -> None
         future.set_exception(found)
     else:
         future.set_result(found)
+
+
+@contextmanager
+def locked(path: Path, timeout_seconds: float) -> Iterator[None]:
+    """Lock a trail while the block runs. Raises ``BlockingIOError`` if another process does not release it in time."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    descriptor = open_lock(companion_file(path, "lock"))
+    try:
+        lock_file(descriptor, wait_seconds=timeout_seconds)
+        yield
+    finally:
+        os.close(descriptor)

@@ -16,7 +16,6 @@ from controller.engine.audit.deletion_lookup import DeletionLookup
 from controller.engine.audit.trail import Trail, Writer
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.daemon import DRAIN_SECONDS, HEARTBEAT_SECONDS, ChangeGate, Daemon
-from controller.engine.daemon.health_monitor import HealthMonitor
 from controller.engine.daemon.last_good_specs import LastGoodSpecs
 from controller.engine.daemon.liveness import Liveness
 from controller.engine.daemon.recorder import EventRecorder
@@ -53,6 +52,7 @@ if TYPE_CHECKING:
     from controller.engine.lease.fleet_lease import FleetLease
     from controller.engine.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
+    from controller.engine.system.clock import MonotonicClock
     from controller.engine.system.state_directory import StateDirectory
     from controller.engine.system.systemd import Notifier
     from controller.sources.base import SpecSource
@@ -64,6 +64,9 @@ MAX_SHUTDOWN_SECONDS = 20.0
 
 FIRST_SEARCH_SECONDS, SEARCH_SECONDS = 60.0, 3600.0
 """When subscriptions are searched for fleets without a spec: after the specs have been read, and from then on."""
+
+CHECK_SECONDS = 10.0
+"""Time between two checks while there is no problem. After a problem, each call checks again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -394,3 +397,29 @@ class Service:
 def version_of_this() -> str:
     """Return the installed version of Evenkeel."""
     return version("evenkeel")
+
+
+@dataclass(slots=True)
+class HealthMonitor:
+    """Runs health checks and keeps their result. A check returns a problem, or None.
+
+    ``clock_problem`` is asked each time, because it costs nothing.
+    """
+
+    clock: MonotonicClock
+    clock_problem: Callable[[], str | None]
+    checks: Sequence[Callable[[], str | None]]
+    _found: str | None = None
+    _checked_at: float = field(default=-CHECK_SECONDS)
+
+    def check(self) -> None:
+        """Run the checks if they are due."""
+        elapsed = self.clock.elapsed
+        if self._found is None and elapsed - self._checked_at < CHECK_SECONDS:
+            return
+        self._checked_at = elapsed
+        self._found = next((problem for check in self.checks if (problem := check())), None)
+
+    def problem(self) -> str | None:
+        """Return why nothing may be changed now, or None."""
+        return self.clock_problem() or self._found

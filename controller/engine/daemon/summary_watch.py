@@ -8,14 +8,13 @@ The tags of all scale sets are listed and compared in the same way.
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.requeue.schedule import JITTER, Urgency, backoff_seconds
-from controller.core.requeue.summary_comparison import NO_VMS, has_other_spec
+from controller.core.requeue.summary_comparison import NO_VMS, compared_tags, has_other_spec
 from controller.engine.daemon.summaries import Summaries
-from controller.engine.daemon.tag_watch import SETS_PER_SECOND, TagDifferences
 from controller.engine.daemon.work_queue import Batch
 from controller.engine.lease.fleet_lease import may_observe
 from controller.engine.system.clock import sleep_unless
@@ -37,6 +36,9 @@ SHORTEST_PAUSE_SECONDS = 2.0
 LOCKS_AT_ONCE = 25
 MAX_FAILURES = 3
 """After this many temporary failures in a row, VMs are listed instead of counted."""
+
+SETS_PER_SECOND = 60.0
+"""How fast all daemons together list scale sets: a fifth of Azure's 360 requests a minute, even if a page has only 50."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -329,3 +331,26 @@ def _known_vms(state: FleetState | None, states: Mapping[str, VmState]) -> VmSum
         return None
     ids = (fleet.ref.instance_id(one.name).lower() for one in observed.members)
     return summary_of(states[one] for one in ids if one in states)
+
+
+@dataclass(slots=True)
+class TagDifferences:
+    """The last difference between the observed and the listed tags of each fleet."""
+
+    _reported: dict[str, tuple[Mapping[str, str], Mapping[str, str]]] = field(default_factory=dict)
+
+    def find_new(
+        self, reports: Mapping[str, PassReport | None], listed: Mapping[str, Mapping[str, str]]
+    ) -> list[str]:
+        """Return the keys of fleets whose listed tags are a reason for a pass.
+
+        Each difference is one only once, because the list may lag. A scale set that it lacks is no reason.
+        """
+        before, self._reported = self._reported, {}
+        for key, report in reports.items():
+            scale_set = report.observed.scale_set if report and report.observed else None
+            if scale_set is not None and key in listed and scale_set.tags != listed[key]:
+                observed, found = compared_tags(scale_set.tags), compared_tags(listed[key])
+                if observed != found:
+                    self._reported[key] = observed, found
+        return [key for key, one in self._reported.items() if one != before.get(key)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -11,11 +12,11 @@ from controller.core.lifecycle.windows_host_names import windows_computer_name
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from controller.core.model.serials import serial_of
 from controller.core.stateful.names import Slot
-from controller.engine.hooks.hook_command import run_command
 from controller.engine.hooks.hook_definition import MAX_SECONDS, not_defined
-from controller.engine.hooks.hook_reply import Reply, failure
-from controller.engine.system.programs import KILL_SECONDS
+from controller.engine.hooks.hook_reply import MAX_OUTPUT_BYTES, Reply, failure
+from controller.engine.system.programs import KILL_SECONDS, Capture, run_program
 from controller.formats.text import whole_seconds
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -24,6 +25,12 @@ if TYPE_CHECKING:
     from controller.engine.hooks.hook_definition import HookDefinition
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)
+
+_RESULTS = {0: HookResult.DONE, os.EX_TEMPFAIL: HookResult.PENDING}
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,3 +119,22 @@ class DoneHooks:
         """Return an answer for each call."""
         del fleet
         return tuple(HookAnswer(one, HookResult.DONE, self.clock.now) for one in calls)
+
+
+async def run_command(hook: HookDefinition, body: bytes, environment: Mapping[str, str]) -> Reply:
+    """Run the command with ``body`` as its input. If this is cancelled, its process group is killed."""
+    try:
+        finished = await run_program(
+            hook.command,
+            directory=hook.directory,
+            environment=environment,
+            pass_env=hook.pass_env,
+            capture=Capture(MAX_OUTPUT_BYTES),
+            stdin=body,
+        )
+    except OSError as error:
+        return failure(f"cannot run {error.filename or hook.target}: {error.strerror}")
+    code = finished.code
+    problem = f"ended by signal {-code}" if code < 0 else f"exit code {code}"
+    result = _RESULTS.get(code, HookResult.FAILED)
+    return Reply(result, "" if code in _RESULTS else problem, finished.output, finished.secrets)

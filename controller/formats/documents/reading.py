@@ -9,12 +9,16 @@ from typing import TYPE_CHECKING, TypeVar
 from pydantic import BaseModel, ConfigDict, ValidationError
 from pydantic.alias_generators import to_camel
 
-from controller.formats.documents.yaml_input import as_json
+from controller.spec.yaml.nodes import ScalarNode, SequenceNode
+from controller.spec.yaml.syntax import compose
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from pydantic_core import ErrorDetails
+
+    from controller.spec.yaml.nodes import Node
+    from providers.base import Json
 
 FORMAT_VERSION = "1.0"
 """The version that is written. Readers accept all versions with the same major number."""
@@ -22,6 +26,10 @@ FORMAT_VERSION = "1.0"
 _MAX_PROBLEMS = 10
 _MAX_VALUE_LENGTH = 40
 _PLAIN_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*")
+
+MAX_EVENTS = 5_000_000
+"""Enough for observations of thousands of VMs, which have about 100 events each."""
+_START = re.compile(r"(?:\s*(?:#.*|---\s*)\n)*\w+:(?:\s|$)")
 
 
 class DocumentError(Exception):
@@ -174,3 +182,28 @@ def _describe(value: object) -> str:
     text = json.dumps(value, ensure_ascii=False, default=str)
     short = text if len(text) <= _MAX_VALUE_LENGTH else text[:_MAX_VALUE_LENGTH] + "…"
     return f"the string {short}" if isinstance(value, str) else short
+
+
+def as_json(text: str) -> str:
+    """Return a YAML document as JSON; any other text is returned as it is.
+
+    Raises ``ValueError`` with the line of the first error.
+    """
+    if _START.match(text) is None:
+        return text
+    composed = compose(text, max_events=MAX_EVENTS)
+    if composed.problems:
+        first = composed.problems[0]
+        raise ValueError(f"line {first.span.line}: {first.message}")
+    if len(composed.documents) != 1 or composed.documents[0].root is None:
+        raise ValueError("it must contain exactly one YAML document")
+    return json.dumps(_plain(composed.documents[0].root), ensure_ascii=False)
+
+
+def _plain(node: Node) -> Json:
+    """Convert to dicts, lists and scalars. Unlike in specs, an empty value has a meaning: it is unknown."""
+    if isinstance(node, ScalarNode):
+        return node.value
+    if isinstance(node, SequenceNode):
+        return [_plain(item) for item in node.items]
+    return {key: _plain(value) for key, value in node.entries.items()}

@@ -16,7 +16,8 @@ from urllib.parse import urlencode
 from azure.core import AsyncPipelineClient, AzureClouds
 from azure.core.credentials import AccessToken
 from azure.core.pipeline import policies
-from azure.core.rest import HttpRequest
+from azure.core.pipeline.policies import SansIOHTTPPolicy
+from azure.core.rest import AsyncHttpResponse, HttpRequest
 from azure.mgmt.core.policies import AsyncARMChallengeAuthenticationPolicy
 
 from providers import clock_skew
@@ -34,16 +35,15 @@ from providers.azure.http.policies import (
 from providers.azure.http.proxies import proxies_for
 from providers.azure.http.rate_limits import MAX_WAIT_SECONDS
 from providers.azure.http.retry_after import parse_date
-from providers.azure.http.suggested_wait import SuggestedWait
-from providers.azure.http.transport import http_transport
+from providers.azure.http.transport import READS, http_transport
 from providers.azure.http.transport_errors import answer_of, arm_errors
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from azure.core.credentials_async import AsyncTokenCredential
+    from azure.core.pipeline import PipelineRequest, PipelineResponse
     from azure.core.pipeline.transport import AsyncHttpTransport
-    from azure.core.rest import AsyncHttpResponse
     from azure.mgmt.compute.aio import ComputeManagementClient
 
     from providers.azure.http.rate_limits import Clock, Rates
@@ -53,6 +53,31 @@ CALL_SECONDS = 120.0
 """The maximum duration of a call, however slowly data arrive."""
 
 USER_AGENT = "evenkeel"
+
+_ACCEPTED = frozenset({200, 201, 202})
+
+
+class SuggestedWait(SansIOHTTPPolicy[HttpRequest, AsyncHttpResponse]):
+    """A policy that keeps the header of the last accepted change that had one."""
+
+    def __init__(self) -> None:
+        self._seconds: float | None = None
+
+    def seconds(self) -> float | None:
+        """Return the suggested wait; None before the first one."""
+        return self._seconds
+
+    def on_response(
+        self,
+        request: PipelineRequest[HttpRequest],
+        response: PipelineResponse[HttpRequest, AsyncHttpResponse],
+    ) -> None:
+        """Note the header, if it is a number of seconds."""
+        answer = response.http_response
+        text = answer.headers.get("Retry-After", "").strip()
+        is_accepted = request.http_request.method not in READS and answer.status_code in _ACCEPTED
+        if is_accepted and text.isdecimal():
+            self._seconds = float(text)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,9 @@ from typing import TYPE_CHECKING
 
 from providers.base import ProvisioningState
 from providers.documents import mapping_in
+from providers.emulator.compute.machine_rules import check_fits_size, check_new_machine
+from providers.emulator.compute.marketplace_rules import check_image
+from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import ArmError, entity_missing, resource_missing
 from providers.emulator.http.ids import (
@@ -23,7 +26,6 @@ from providers.emulator.http.preconditions import check_preconditions
 from providers.emulator.http.routes import Route
 from providers.emulator.scale_sets import upgrades
 from providers.emulator.scale_sets.capacity import active_members, adjust, check_growth
-from providers.emulator.scale_sets.profile_checks import check_profile
 from providers.emulator.scale_sets.set_bodies import (
     KIND,
     SetModel,
@@ -36,6 +38,7 @@ from providers.emulator.scale_sets.set_bodies import (
 from providers.emulator.scale_sets.set_requests import wanted_set
 from providers.errors import ProviderError
 from providers.simulated.world import error_texts, locks
+from providers.simulated.world.images import image_of
 from providers.simulated.world.lifecycle import AZURE_STATES
 from providers.simulated.world.scenario import Call
 
@@ -46,6 +49,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
     from providers.simulated.world.records import ScaleSetRecord
+    from providers.simulated.world.scenario import Scenario
 
 # Recorded delays between status requests: 61 s for a creation, 37 s for a change.
 _CREATE_POLL, _OTHER_POLL = 61.0, 37.0
@@ -286,3 +290,19 @@ ROUTES = (
     Route("DELETE", _SET, delete, ("DeleteVMScaleSet",), call=Call.DELETE_GROUP),
     Route("GET", f"{_SET}/instanceView", instance_view, ("HighCostGetVMScaleSet",)),
 )
+
+
+def check_profile(scenario: Scenario, model: SetModel, before: SetModel) -> None:
+    """Raise ``ArmError`` if Azure would not create VMs from a new profile, or from what has changed in it."""
+    if model.profile and not before.profile:
+        check_new_machine(
+            scenario,
+            model.size,
+            model.profile,
+            has_plan=bool(model.plan),
+            windows=is_windows(model.profile),
+        )
+    elif (model.size, model.profile) != (before.size, before.profile):
+        if image_of(model.profile) != image_of(before.profile):
+            check_image(scenario, model.profile, has_plan=bool(model.plan))
+        check_fits_size(model.size, model.profile)

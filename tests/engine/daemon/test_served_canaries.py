@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.handlers.served_descriptions import ServedDescriptions
+from controller.cli.handlers.run import ServedDescriptions
 from controller.engine.daemon.liveness import Liveness
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.system.clock import WallClock

@@ -16,7 +16,7 @@ from benchmarks.scale.table import MARKER, Row, Size, failed_row, markdown, with
 from benchmarks.scale.virtual_azure import VirtualAzure
 from controller.core.model.tags import MANAGER
 from controller.core.requeue.schedule import Urgency
-from controller.engine.daemon.tag_watch import TagDifferences
+from controller.engine.daemon.summary_watch import TagDifferences
 from controller.engine.daemon.work_queue import Batch, WorkQueue
 from controller.engine.middleware.read_budget import ReadBudgets
 from controller.engine.system.clock import LoopClock

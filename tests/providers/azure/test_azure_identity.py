@@ -15,12 +15,12 @@ from azure.core.exceptions import (
     ServiceRequestError,
 )
 
-from providers.azure.http.certificate import CertificateFileCredential
 from providers.azure.http.identity import (
     AZURE_CLI,
     ENVIRONMENT,
     MANAGED,
     WORKLOAD,
+    CertificateFileCredential,
     CheckedCredential,
     IdentityError,
     cloud_of,

@@ -10,9 +10,14 @@ import pytest
 from azure.mgmt.compute import ComputeManagementClient, aio
 
 from controller.cli.pytest_plugin import azure_compute
-from providers.emulator.azure_compute import AzureCompute, Options, running
+from providers.emulator.azure_compute import (
+    AzureCompute,
+    Options,
+    advance,
+    answer_without_waiting,
+    running,
+)
 from providers.emulator.http.messages import Request
-from providers.emulator.skipped_waits import advance, answer_without_waiting
 from providers.simulated.scenario_file import ScenarioError
 from tests.harness.fakes.arm_clients import a_client, a_scale_set, a_vm
 from tests.providers.emulator.templates import (

@@ -12,7 +12,7 @@ from controller.core.requeue.schedule import next_pass
 from controller.core.rollout import versions
 from controller.core.rollout.progress import State, word
 from controller.core.rollout.versions import find_version
-from controller.engine.daemon import health_monitor, worker
+from controller.engine.daemon import service, worker
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.services import Services
 from providers.base import Health
@@ -163,7 +163,7 @@ class LifecycleWorld(World):
 
     async def run(self, script: Script | None = None) -> Result:
         """Run all phases."""
-        slower = ((worker, "next_pass", self._next_pass), (health_monitor, "CHECK_SECONDS", 120.0))
+        slower = ((worker, "next_pass", self._next_pass), (service, "CHECK_SECONDS", 120.0))
         with apply_bug(Bug("daemons wake up less often", slower)):
             self._first_specs()
             self.faults_enabled = False
