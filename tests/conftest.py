@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.cli.command_line import Shell
 from tests.harness.distribution import SLOW_SECONDS, Cost, distribute
 from tests.harness.preloaded_program import share_with_workers
 
@@ -21,6 +22,12 @@ if TYPE_CHECKING:
 
 LEFT_OUT = "were left out"
 BYTECODE = f"{sys.implementation.cache_tag}-pytest-{pytest.__version__}.pyc"
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> Shell:
+    """Runs commands in an empty directory."""
+    return Shell(tmp_path)
 
 
 def pytest_sessionstart() -> None:

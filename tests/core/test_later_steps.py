@@ -16,8 +16,8 @@ from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Process, Share, Suspension, UpdateStep
 from tests.core.cleanup.ending_fleets import DELETED, observed_fleet
 from tests.core.cleanup.orphan_observations import an_orphan, cleaning_fleet, observed_with
-from tests.core.replace.test_repair import ONE_FAILING, fleet_of
-from tests.core.replace.test_rollout import SIX, edited_pool, progress, rolling, with_tags
+from tests.core.disruption.test_repair import ONE_FAILING, fleet_of
+from tests.core.rollout.test_rollout import SIX, edited_pool, progress, rolling, with_tags
 from tests.harness.builders import NOW, a_catalog, a_fleet, a_lock, a_member, members_in, observed
 
 

@@ -24,10 +24,10 @@ from tests.docs.commands import lines_of, mistakes
 from tests.docs.pages import DOCS, PAGES, ROOT, Block, blocks, name_of
 from tests.docs.test_quickstart import PASTED
 from tests.docs.transcripts import PRINTS, RUNS, environment
+from tests.features.shared_settings.examples import spec
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.preloaded_program import preloaded
 from tests.harness.running_fleet import template
-from tests.shared.examples import spec
 
 ALL = [block for page in PAGES for block in blocks(page)]
 CLIENTS = "docs/emulator-clients.md"

@@ -16,11 +16,11 @@ from providers.simulated import old_sets
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world import backend_pools
 from providers.simulated.world.lifecycle import Phase
-from tests.cli.start.existing_sets import vm_model
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator
 from tests.harness.fakes.fake_arm import SentRequest
 from tests.harness.running_fleet import NETWORK, RunningFleet
+from tests.importing.existing_sets import vm_model
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

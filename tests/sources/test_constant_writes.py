@@ -15,7 +15,7 @@ from controller.engine.setup.sources import open_source
 from controller.engine.system.clock import WallClock
 from controller.sources.base import SpecSource
 from controller.sources.plain_source import PlainSource
-from tests.core.desired.source_readings import SpecHistory, content, fleet_named
+from tests.core.acceptance.source_readings import SpecHistory, content, fleet_named
 from tests.sources.source_writers import (
     DirectoryWriter,
     GitWriter,

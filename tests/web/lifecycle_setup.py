@@ -20,7 +20,7 @@ from controller.spec.yaml.source import SourceFile
 from controller.web.api import fleet_view_of
 from providers.base import ScaleSetRequest
 from tests.deploy.yaml_files import documents
-from tests.engine.reconcile.reconcile_setup import a_provider, run
+from tests.engine.reconcile_setup import a_provider, run
 from tests.harness.fakes.scripted_hooks import ScriptedHooks
 from tests.harness.source_files import ROOT
 from tests.web.state_setup import StateSetup

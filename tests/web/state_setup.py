@@ -23,7 +23,7 @@ from controller.spec.values import SizeChoice, Spot
 from providers.base import LockLevel
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
-from tests.engine.reconcile.reconcile_setup import DOCUMENT, all_passes, run
+from tests.engine.reconcile_setup import DOCUMENT, all_passes, run
 from tests.harness.builders import D2S, NOW, REF, TEMPLATE, a_fleet, a_pool
 
 if TYPE_CHECKING:

@@ -27,7 +27,7 @@ from tests.engine.daemon.daemon_setup import (
     run_daemon,
 )
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
-from tests.engine.reconcile.reconcile_setup import a_provider
+from tests.engine.reconcile_setup import a_provider
 from tests.harness.builders import NOW
 
 if TYPE_CHECKING:

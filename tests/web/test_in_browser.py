@@ -9,7 +9,7 @@ import pytest
 
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.spec.values import Spot
-from tests.autoscale.sampled_daemon import autoscaled, publish_for, run_sampled
+from tests.features.autoscale.sampled_daemon import autoscaled, publish_for, run_sampled
 from tests.harness.fakes.browser import Chromium, running_chromium, served, violations
 from tests.harness.thorough import one_in
 from tests.web.lifecycle_setup import Lifecycle

@@ -10,7 +10,7 @@ from urllib.parse import urljoin
 import pytest
 from aiohttp import ClientSession, ClientTimeout
 
-from tests.engine.reconcile.reconcile_setup import run
+from tests.engine.reconcile_setup import run
 from tests.harness.fakes.browser import served
 from tests.web.region_clock import SteppedClock
 from tests.web.state_setup import mixed_fleets, named_fleet

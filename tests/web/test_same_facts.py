@@ -34,7 +34,7 @@ from controller.web.api import instance_items
 from controller.web.pages import Pages
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import BadTemplate
-from tests.engine.reconcile.reconcile_setup import run
+from tests.engine.reconcile_setup import run
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_metrics import metrics_of, value
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.costs.priced import price_row
+from tests.features.cost.priced import price_row
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:

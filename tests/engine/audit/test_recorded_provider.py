@@ -37,14 +37,7 @@ from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
 from providers.slots import DiskGrowth, ResourceRequest, ResourceType, slot_control
 from tests.engine.audit.trails import a_trail, bodies
-from tests.engine.reconcile.reconcile_setup import (
-    A_WHILE,
-    a_provider,
-    converged_provider,
-    one_pass,
-    run,
-    web,
-)
+from tests.engine.reconcile_setup import A_WHILE, a_provider, converged_provider, one_pass, run, web
 from tests.harness.builders import NOW, REF
 from tests.harness.crash import CrashingProvider
 from tests.providers.region_setup import POOL

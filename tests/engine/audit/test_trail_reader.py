@@ -13,7 +13,7 @@ from controller.engine.audit.trail_files import closed_files, companion_file, re
 from controller.engine.audit.trail_reader import TrailVerification, verify_trail
 from controller.engine.reconciler import run_pass
 from tests.engine.audit.trails import a_trail, an_intent
-from tests.engine.reconcile.reconcile_setup import a_provider, run, web
+from tests.engine.reconcile_setup import a_provider, run, web
 
 
 def a_real_trail(path: Path) -> Path:

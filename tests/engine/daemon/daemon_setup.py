@@ -26,7 +26,7 @@ from controller.engine.middleware.slow_start import SlowStarts
 from controller.engine.system.clock import LoopClock
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
-from tests.engine.reconcile.reconcile_setup import a_provider, web
+from tests.engine.reconcile_setup import a_provider, web
 from tests.harness.builders import NOW, REF
 from tests.harness.virtual_time import run_in_time_of
 

@@ -28,7 +28,7 @@ from providers.middleware import Call, Middleware
 from providers.simulated.real_time_provider import RealTimeProvider, ScaledClock
 from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.daemon_setup import RecordingProvider
-from tests.engine.reconcile.reconcile_setup import a_provider
+from tests.engine.reconcile_setup import a_provider
 from tests.harness.builders import NOW
 from tests.harness.fakes.daemon_process import write_spec
 from tests.harness.virtual_time import run_in_time_of

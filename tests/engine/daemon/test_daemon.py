@@ -24,7 +24,7 @@ from tests.engine.daemon.daemon_setup import (
     fleet_named,
     run_daemon,
 )
-from tests.engine.reconcile.reconcile_setup import a_provider, converged_provider
+from tests.engine.reconcile_setup import a_provider, converged_provider
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

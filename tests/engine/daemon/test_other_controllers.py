@@ -20,7 +20,7 @@ from tests.engine.daemon.daemon_setup import (
     fleet_named,
     run_daemon,
 )
-from tests.engine.reconcile.reconcile_setup import a_provider, fail
+from tests.engine.reconcile_setup import a_provider, fail
 from tests.harness.crash import live_members
 
 if TYPE_CHECKING:

@@ -25,7 +25,7 @@ from tests.engine.daemon.test_other_controllers import (
     run_for,
     size,
 )
-from tests.engine.reconcile.reconcile_setup import a_provider
+from tests.engine.reconcile_setup import a_provider
 
 pytestmark = pytest.mark.slow(seconds=0.1)
 

@@ -22,7 +22,7 @@ from providers import errors
 from providers.base import LockLevel, PowerState, ProvisioningState
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import Call, CallFailure
-from tests.engine.reconcile.reconcile_setup import (
+from tests.engine.reconcile_setup import (
     A_WHILE,
     a_provider,
     converged_provider,

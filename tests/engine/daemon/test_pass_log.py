@@ -11,13 +11,7 @@ from controller.engine.daemon.pass_log import LogFormat, PassLog
 from controller.engine.pass_report import Incident, PassReport
 from providers.errors import Rejected, Transient
 from providers.simulated.world.scenario import Call, CallFailure
-from tests.engine.reconcile.reconcile_setup import (
-    a_provider,
-    converged_provider,
-    fail,
-    one_pass,
-    web,
-)
+from tests.engine.reconcile_setup import a_provider, converged_provider, fail, one_pass, web
 from tests.harness.builders import NOW
 
 KEYS = [

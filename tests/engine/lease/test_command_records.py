@@ -12,7 +12,7 @@ from controller.engine.converge import Convergence, EndReason, converge
 from controller.engine.execute.manager_record import end_command
 from controller.engine.system.clock import LoopClock
 from controller.spec.values import Controller, Fleet
-from tests.engine.reconcile.reconcile_setup import a_provider, web
+from tests.engine.reconcile_setup import a_provider, web
 from tests.harness.builders import NOW, REF
 from tests.harness.virtual_time import run_in_time_of
 

@@ -24,7 +24,7 @@ from providers.errors import LeaseLost, OutcomeUnknown
 from providers.leases import Holder
 from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
-from tests.engine.reconcile.reconcile_setup import (
+from tests.engine.reconcile_setup import (
     A_WHILE,
     a_provider,
     converged_provider,

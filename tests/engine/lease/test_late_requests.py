@@ -18,7 +18,7 @@ from controller.engine.middleware.lease_fence import LeaseMiddleware
 from controller.engine.reconciler import run_pass
 from controller.engine.setup.compose import Settings, compose
 from controller.spec.values import DeletionMode
-from tests.engine.reconcile.reconcile_setup import web
+from tests.engine.reconcile_setup import web
 from tests.harness.fakes.arm_relay import ArmServer, Relay, serve_arm
 
 if TYPE_CHECKING:

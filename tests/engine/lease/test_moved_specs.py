@@ -21,7 +21,7 @@ from tests.engine.daemon.daemon_setup import (
     run_daemon,
 )
 from tests.engine.lease.lease_processes import KEYS, TIMES, World, a_holder
-from tests.engine.reconcile.reconcile_setup import a_provider
+from tests.engine.reconcile_setup import a_provider
 from tests.harness.virtual_time import LoopClock
 
 WEB = fleet_named("web", 1)

@@ -11,7 +11,7 @@ from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
 from controller.engine.setup.compose import CompositionError, Settings, compose
 from providers.errors import OutcomeUnknown
-from tests.engine.reconcile.reconcile_setup import run, web
+from tests.engine.reconcile_setup import run, web
 from tests.harness.builders import NOW, REF
 from tests.harness.crash import live_members
 

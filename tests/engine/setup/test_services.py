@@ -17,7 +17,7 @@ from controller.engine.setup.services import with_services
 from controller.spec.values import PoolVersion, Template
 from providers.errors import LeaseLost
 from providers.simulated.world.clock import VirtualClock
-from tests.engine.reconcile.reconcile_setup import a_provider, web
+from tests.engine.reconcile_setup import a_provider, web
 from tests.harness.builders import NOW, REF
 from tests.harness.fakes.scripted_hooks import ScriptedHooks
 from tests.harness.virtual_time import LoopClock, run_in_time_of

@@ -10,8 +10,8 @@ import pytest
 from controller.core.later_steps import with_later_steps
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Share, SizeChoice, Update, UpdateStep
-from tests.engine.reconcile.reconcile_setup import a_provider, one_pass
-from tests.engine.reconcile.test_converge import converge_all
+from tests.engine.reconcile_setup import a_provider, one_pass
+from tests.engine.test_converge import converge_all
 from tests.harness.builders import D2AS, D2S, a_fleet, a_pool
 from tests.harness.crash import live_members
 from tests.harness.thorough import one_in

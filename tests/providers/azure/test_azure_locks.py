@@ -22,7 +22,7 @@ from controller.spec.values import DeletionMode
 from providers.base import LockLevel
 from providers.errors import Locked
 from providers.simulated.region import SimulatedRegion
-from tests.engine.reconcile.reconcile_setup import converged_copy, web
+from tests.engine.reconcile_setup import converged_copy, web
 from tests.harness.builders import REF
 from tests.harness.crash import live_members
 from tests.harness.fakes.emulated_azure import EmulatedCloud

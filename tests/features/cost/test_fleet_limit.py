@@ -1,0 +1,205 @@
+"""``limits.maxHourlyCost``: what would cost more is blocked, and nothing is deleted for it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controller.core.later_steps import with_later_steps
+from controller.core.model import tags
+from providers.simulated.world.scenario import CapacityLimit
+from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, PricedFleet
+from tests.harness.running_fleet import NEW, pools, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
+
+pytestmark = pytest.mark.slow(seconds=0.1)
+WAYS = {
+    "surge": {"update": quick()},
+    "delete-first": {"update": quick(maxSurge=0, maxUnavailable=1)},
+    "slots": {"update": quick(maxSurge=0, maxUnavailable=1), "identity": {"keep": ["address"]}},
+}
+SLOTS = {"identity": {"keep": ["address"]}}
+each_way = pytest.mark.parametrize("way", WAYS.values(), ids=WAYS)
+
+
+def test_growth() -> None:
+    """A fleet grows to exactly its limit, evenly over the zones, and to its replicas when the limit is removed."""
+    web = PricedFleet(6)
+    web.edit(replicas=9)
+    web.run(8)
+    assert (web.zones, web.stalled) == ({"1": 2, "2": 2, "3": 2}, "CostLimit")
+    assert [one.detail for one in web.plan.blocked] == 3 * [
+        f"one more Regular VM of {SMALL}: the cost would be 7 USD an hour, and limits.maxHourlyCost is 6"
+    ]
+    web.edit(limits=None)
+    web.converge()
+    assert (len(web.vms), tags.COST in web.tags) == (9, False)
+
+
+def test_cheaper_size() -> None:
+    """If the preferred size exceeds the limit, the next one that fits is used, and the plan says why."""
+    web = PricedFleet(5, replicas=2, sizes=[LARGE, SMALL])
+    web.edit(replicas=3)
+    assert web.one_pass().plan.creates[0].why.endswith(f"; a cost limit does not allow {LARGE}")
+    web.converge()
+    assert web.sizes == {LARGE: 2, SMALL: 1}
+
+
+@pytest.mark.parametrize("has_prices", [True, False])
+def test_lost_vm(has_prices: bool) -> None:
+    """Above its limit or without prices a fleet does not grow or shrink, and a new process replaces a lost VM."""
+    web = PricedFleet(1 if has_prices else 100)
+    web.services = web.services if has_prices else replace(web.services, prices=None)
+    web.edit(replicas=5)
+    web.lose(vm(2))
+    web.new_process()
+    web.run(8)
+    assert (len(web.serving), web.names("create", "delete")) == (3, [vm(4)])
+    assert ("no usable price file" in web.plan.blocked[0].detail) is not has_prices
+
+
+def test_lost_vm_of_a_later_pool() -> None:
+    """A pool that waits to grow does not take what the lost VM of another pool has cost."""
+    web = PricedFleet(2, **pools(a=1, b=1))
+    web.edit(**pools(a=2, b=1))
+    web.lose(vm(2))
+    web.run(5)
+    assert sorted(one.tags[tags.POOL] for one in web.vms.values()) == ["a", "b"]
+
+
+def test_size_without_a_price() -> None:
+    """A size without a price is not created, and the plan names it."""
+    web = PricedFleet(100)
+    web.edit(sizes=[UNPRICED, SMALL], replicas=4)
+    web.converge()
+    assert web.sizes == {SMALL: 4}
+    web.edit(sizes=[UNPRICED], replicas=5)
+    web.one_pass()
+    assert (
+        f"has no Regular price for {UNPRICED.lower()} in westeurope" in web.plan.blocked[0].detail
+    )
+
+
+@each_way
+def test_rollout_at_the_same_price(way: dict[str, Any]) -> None:
+    """A fleet above its limit gets a new image and another size of the same price."""
+    web = PricedFleet(2, **way)
+    web.edit(image=NEW, sizes=[OTHER])
+    web.converge()
+    assert (web.images, web.sizes) == ({NEW: 3}, {OTHER: 3})
+
+
+@each_way
+def test_rollout_to_a_larger_size(way: dict[str, Any]) -> None:
+    """No VM is deleted or created, also in the forecast, until the limit has room for all larger ones."""
+    web = PricedFleet(5, **way)
+    web.edit(sizes=[LARGE])
+    web.run(40)
+    assert (web.requests, "CostLimit" in web.waits, web.stalled) == ([], True, "RolloutStuck")
+    assert "with all VMs replaced, the cost would be 6 USD an hour" in web.said
+    assert not with_later_steps(web.fleet, web.last.observed, web.last.memory, web.plan).later
+    web.limit(6)
+    web.converge()
+    assert web.sizes == {LARGE: 3}
+
+
+@each_way
+def test_lost_vm_in_a_blocked_rollout(way: dict[str, Any]) -> None:
+    """While the limit blocks a rollout to a larger size, a lost VM gets the size that it had."""
+    web = PricedFleet(3, **way)
+    web.edit(sizes=[LARGE])
+    web.lose(vm(2))
+    web.run(8)
+    assert (web.sizes, web.sent("delete")) == ({SMALL: 3}, [])
+
+
+@pytest.mark.parametrize("way", [{}, SLOTS], ids=["plain", "slots"])
+def test_lost_vm_whose_size_was_removed(way: dict[str, Any]) -> None:
+    """A lost VM gets a more expensive size only if that fits, also while the limit blocks it for the others."""
+    web = PricedFleet(3, **way)
+    web.edit(sizes=[LARGE])
+    web.lose(vm(2))
+    web.run(6)
+    assert (web.sent("create", "delete"), "CostLimit" in web.waits) == ([], True)
+    web.limit(4)
+    web.run(10)
+    assert (web.sizes, web.sent("delete")) == ({SMALL: 2, LARGE: 1}, [])
+
+
+def test_never_created_vm_whose_size_was_removed() -> None:
+    """A VM that was allowed and found no capacity does not get a size that exceeds the limit."""
+    web = PricedFleet(4)
+    web.scenario(capacity=(CapacityLimit(instances=3, size=SMALL),))
+    web.edit(replicas=4)
+    web.one_pass()
+    web.edit(sizes=[LARGE])
+    web.run(15)
+    assert (web.sizes, "CostLimit" in web.waits) == ({SMALL: 3}, True)
+
+
+def test_broken_vm_whose_size_was_removed() -> None:
+    """A repair that deletes first keeps an unhealthy VM until its more expensive successor fits."""
+    repair = {"graceMinutes": 2, "actions": ["Replace"]}
+    web = PricedFleet(3, repair=repair, **SLOTS)
+    web.edit(sizes=[LARGE])
+    web.region.make_unhealthy(vm(2))
+    web.run(12)
+    assert web.sent("create", "delete") == []
+    web.limit(4)
+    web.until(lambda: web.sizes == {SMALL: 2, LARGE: 1}, 15)
+
+
+def test_rollback_to_a_larger_size() -> None:
+    """A rollback returns to the earlier size, also above the limit."""
+    web = PricedFleet(6, sizes=[LARGE], update=quick())
+    web.edit(sizes=[SMALL])
+    web.converge()
+    web.limit(3)
+    web.command("undo")
+    web.until(lambda: web.sizes == {LARGE: 3}, 30)
+
+
+@pytest.mark.parametrize("quota", [6, 100])
+def test_no_room_is_made(quota: int) -> None:
+    """The VMs of a pool stay if those of the pool in its place cost too much, also when these lack quota."""
+    old, new = pools(a=3), pools(a=0, b=3)
+    new["pools"][1]["sizes"] = [LARGE]
+    web = PricedFleet(3, **old)
+    web.scenario(quotas={"cores": quota})
+    web.edit(**new)
+    web.run(20)
+    assert (web.requests, "CostLimit" in web.waits) == ([], True)
+
+
+def test_pool_in_place_of_another() -> None:
+    """At its limit, a fleet moves to another pool of the same price."""
+    web = PricedFleet(3, **pools(a=3), update={"maxSurge": 3})
+    web.edit(**pools(a=0, b=3))
+    web.converge()
+    assert {one.tags[tags.POOL] for one in web.vms.values()} == {"b"}
+
+
+def test_warm_vms() -> None:
+    """Autoscaling starts only as many warm VMs as the limit allows."""
+    web = ScalingFleet(2, autoscale=autoscale(warm={"members": 3}))
+    web.until(lambda: len(web.deallocated) == 3)
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(limits={"maxHourlyCost": 3})
+    web.forget()
+    web.needs = 5
+    web.run(10)
+    assert (len(web.serving), len(web.sent("start")), web.sent("create", "delete")) == (3, 1, [])
+    assert "CostLimit" in web.waits
+
+
+def test_spot_fallback() -> None:
+    """An evicted Spot VM is not replaced by a Regular one that exceeds the limit."""
+    web = PricedFleet(1, spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
+    web.scenario(quotas={"lowPriorityCores": 0})
+    web.evict(vm(1))
+    web.run(8)
+    assert (len(web.serving), web.sent("create"), "CostLimit" in web.waits) == (2, [], True)
+    web.limit(1.5)
+    web.until(lambda: len(web.serving) == 3, 10)

@@ -1,0 +1,102 @@
+"""A limit never leaves a replaced VM without a successor, and replacements never raise the number of VMs for good."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controller.core.cost.record import format_record, in_pool
+from controller.core.model import tag_values, tags
+from controller.core.model.prices import PricedVm
+from providers.base import Priority
+from providers.simulated.world.scenario import ZoneOutage
+from tests.features.cost.priced import PRICES, SMALL, PricedFleet
+from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
+from tests.harness.running_fleet import NEW, pools, quick, template, vm
+
+pytestmark = pytest.mark.slow(seconds=0.1)
+SPOT = {"evictionPolicy": "Delete"}
+DELETE_FIRST = quick(maxSurge=0, maxUnavailable=1)
+
+
+def test_more_regular_vms_do_not_fit() -> None:
+    """A rollout that deletes first replaces Spot VMs by the Regular ones of a new mix as far as they fit, and else by Spot VMs."""
+    web = PricedFleet(1.25, replicas=2, spot=SPOT, update=DELETE_FIRST)
+    web.edit(image=NEW, spot={**SPOT, "baseRegular": 2})
+    web.converge(40)
+    assert web.images == {NEW: 2}
+    assert sorted(one.priority for one in web.vms.values()) == [Priority.REGULAR, Priority.SPOT]
+
+
+def test_spot_has_no_price() -> None:
+    """Without prices, a lost Regular VM is replaced by a Regular one, although the mix wants Spot."""
+    web = PricedFleet(3)
+    web.services = replace(web.services, prices=None)
+    web.edit(spot=SPOT, replicas=4)
+    web.lose(vm(1))
+    web.run(2)
+    assert [one.priority for one in web.vms.values()] == 3 * [Priority.REGULAR]
+
+
+def _other_pool_is_short() -> dict[str, Any]:
+    spec = pools(a=2, b=1)
+    spec["pools"][1]["template"] = template(NEW)
+    return spec
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [({"replicas": 2}, {"replicas": 4, "image": NEW}), (pools(a=1, b=1), _other_pool_is_short())],
+    ids=["own-pool", "other-pool"],
+)
+def test_rollout_below_replicas(before: dict[str, Any], after: dict[str, Any]) -> None:
+    """While the limit keeps a fleet below its replicas, no surge begins, because no old VM could be deleted after it."""
+    web = PricedFleet(2, update=quick(), **before)
+    web.edit(**after)
+    web.run(5)
+    assert web.requests == []
+    assert any(
+        "below its replicas" in one.waits.detail for one in web.plan.disruptions if one.waits
+    )
+
+
+def test_slot_keeps_its_part() -> None:
+    """A new slot does not take the part of one whose VM is still being deleted."""
+    web = PricedFleet(2, replicas=2, update=DELETE_FIRST, identity={"keep": ["address"]})
+    web.edit(replicas=3)
+    web.region.delete_one(web.fleet.ref, vm(1))
+    assert (web.one_pass().plan.steps, "CostLimit" in web.waits) == ((), True)
+    web.run(5)
+    assert sorted(one.tags[tags.SLOT] for one in web.vms.values()) == ["1", "2"]
+
+
+def test_lost_zone() -> None:
+    """A fleet that the limit keeps below its replicas gets one substitute for the VM of a lost zone, and no more."""
+    web = PricedFleet(3, repair={"graceMinutes": 2, "zoneLoss": "Grow"})
+    web.edit(replicas=6)
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage("2", now, now + 3600))
+    web.run(8)
+    assert (len(web.serving), web.names("create", "delete")) == (3, [vm(4)])
+
+
+def test_eviction_notice() -> None:
+    """A VM that is about to be evicted gets its successor at once, also below the replicas."""
+    web = SpotFleet(replicas=2)
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(replicas=3, limits={"maxHourlyCost": 0.5})
+    web.missing, web.reporting = 2, {vm(2): PREEMPT}
+    for _ in range(3):
+        web.one_pass()
+        web.skip(0.05)
+    assert web.names("create") == [vm(3)]
+
+
+def test_long_record() -> None:
+    """A record with too many kinds of VMs is read as it was planned, so it is not written again in each pass."""
+    kinds = (in_pool(f"workers-{n}", PricedVm(SMALL, one)) for n in range(20) for one in Priority)
+    text = format_record(Counter(kinds))
+    assert tag_values.joined(tag_values.with_value({}, tags.COST, text), tags.COST) == text != ""

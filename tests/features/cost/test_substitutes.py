@@ -1,0 +1,165 @@
+"""In a pool that a limit keeps below its replicas, only one of a VM and its substitute stays."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controller.core import guard
+from controller.core.model.steps import Victim
+from providers.simulated.world.scenario import ZoneOutage
+from tests.features.cost.priced import LARGE, PRICES, PricedFleet
+from tests.features.lifecycle.test_lifecycle_cases_templates import resize
+from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.thorough import THOROUGH
+
+pytestmark = pytest.mark.slow(seconds=0.2)
+GROW = {"graceMinutes": 2, "zoneLoss": "Grow", "actions": ["Replace"]}
+RESTART = {"id": "kernel", "do": "Restart", "members": "all"}
+
+
+class ShortFleet(PricedFleet):
+    """Three VMs, and a limit for as many. The floor is what the limit allows."""
+
+    def __init__(self, **spec: Any) -> None:
+        super().__init__(3, **spec)
+        self.original = set(self.vms)
+
+    def floor(self, pool: str | None) -> int:
+        """How many VMs must serve."""
+        return min(3, super().floor(pool))
+
+    def with_substitute(self, minutes: float) -> str:
+        """Want six VMs, lose zone 2 until its VM has a substitute, and return the name of that VM."""
+        self.edit(replicas=6)
+        now = self.region.clock.elapsed
+        self.region.add(ZoneOutage("2", now, now + 60 * minutes))
+        self.until(lambda: self.sent("create"), 6)
+        return next(name for name, one in self.vms.items() if one.zone == "2")
+
+
+@pytest.mark.parametrize("spec", [{"drain": {"timeoutMinutes": 1}}] + [{}] * THOROUGH)
+def test_way_back(spec: dict[str, Any]) -> None:
+    """After the outage the substitute is deleted, so the fleet is within its limit again."""
+    web = ShortFleet(repair=GROW, **spec)
+    web.with_substitute(7)
+    web.run(18)
+    assert (set(web.vms), web.names("create")) == (web.original, [vm(4)])
+
+
+def test_limit_with_room() -> None:
+    """A substitute stays if the limit was raised for it."""
+    web = ShortFleet(repair=GROW)
+    web.with_substitute(6)
+    web.skip(10)
+    web.hold(vm(4))
+    web.run(5)
+    assert "Held" in web.waits
+    web.limit(4)
+    web.hold(vm(4), value=None)
+    web.run(3)
+    assert (web.names("create", "delete"), len(web.serving)) == ([vm(4)], 4)
+
+
+@pytest.mark.parametrize("cause", ["excluded", "unhealthy"])
+def test_vm_that_does_not_return(cause: str) -> None:
+    """If the zone is given up, or its VM stays broken, that VM is deleted and the substitute stays."""
+    web = ShortFleet(repair=GROW)
+    lost = web.with_substitute(600 if cause == "excluded" else 6)
+    if cause == "excluded":
+        web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    else:
+        web.region.make_unhealthy(lost)
+    web.run(25)
+    assert web.names("create", "delete") == [vm(4), lost]
+
+
+@pytest.mark.parametrize("update", [None, quick(maxSurge=0, maxUnavailable=1)])
+def test_repair(update: dict[str, Any] | None) -> None:
+    """An unhealthy VM is replaced, whether its successor or its deletion comes first."""
+    web = ShortFleet(repair={"graceMinutes": 2, "actions": ["Replace"]}, update=update)
+    web.edit(replicas=6)
+    web.region.make_unhealthy(vm(1))
+    web.run(15)
+    assert (web.names("create"), web.names("delete")) == ([vm(4)], [vm(1)])
+
+
+@pytest.mark.parametrize("replicas", [4] + [6] * THOROUGH)
+@pytest.mark.parametrize("edit", [{"image": NEW}, {"operations": [RESTART]}])
+def test_work_that_has_begun(edit: dict[str, Any], replicas: int) -> None:
+    """If `replicas` is raised after a surge, the work on that VM ends, and none begins on another."""
+    web = ShortFleet(update=quick())
+    web.edit(**edit)
+    web.until(lambda: web.sent("create"), 5)
+    web.edit(replicas=replicas)
+    web.run(20)
+    assert (web.names("create"), len(web.sent("delete")), len(web.serving)) == ([vm(4)], 1, 3)
+
+
+def test_guard() -> None:
+    """Below the replicas, the guard accepts the deletion of a substitute, and of no other VM."""
+    web = ShortFleet(repair=GROW)
+    lost = web.with_substitute(6)
+    web.until(lambda: web.sent("delete"), 15)
+    (step,), seen = web.plan.deletes, web.last.observed
+    other = replace(step, victims=(Victim(min(web.original - {lost}), ""),))
+    found = guard.check(web.fleet, seen, replace(web.plan, steps=(other,)), seen.observed_at)
+    assert "the fleet would be left with 3 VMs; the spec wants 6" in found
+
+
+@pytest.mark.parametrize("replicas", [3, 6])
+@pytest.mark.parametrize("drain", [None] + [{"timeoutMinutes": 1}] * THOROUGH)
+def test_successor_and_substitute(drain: dict[str, int] | None, replicas: int) -> None:
+    """If a VM has a successor and a substitute, the substitute is deleted in the end, and no other VM in its place."""
+    web = ShortFleet(repair=GROW, drain=drain)
+    web.ceiling = lambda: 5
+    web.ask(vm(1))
+    web.until(lambda: web.sent("install"), 5)
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(web.vms[vm(1)].zone, now, now + 360))
+    web.edit(replicas=replicas)
+    web.run(15)
+    assert (web.names("create"), web.names("delete")) == ([vm(4), vm(5)], [vm(1), vm(5)])
+
+
+def test_withdrawn_replacement() -> None:
+    """A substitute that has taken the place of another VM is deleted if the replacement of that VM is withdrawn."""
+    web = ShortFleet(repair=GROW, drain={"timeoutMinutes": 5})
+    lost = web.with_substitute(6)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"), 15)
+    web.ask(other := max(web.original - {lost}))
+    web.until(lambda: other in web.names("drain"), 10)
+    web.edit(replicas=6)
+    web.run(2)
+    web.hold(other)
+    web.run(15)
+    assert set(web.vms) == web.original, web.transcript()
+
+
+def test_resized_substitute() -> None:
+    """A substitute that has stayed for good is not deleted if a person gives it a size above the limit."""
+    web = PricedFleet(4)
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.sent("install"), 5)
+    web.edit(operations=None, replicas=4)
+    web.converge()
+    resize(web, vm(4), LARGE)
+    web.run(5)
+    assert (web.names("delete"), web.sizes[LARGE]) == ([], 1)
+
+
+@pytest.mark.parametrize("most", [3, 4])
+def test_prices_are_missing(most: int) -> None:
+    """While it is unknown whether the limit has room for a substitute, it is kept; then the limit decides."""
+    web = ShortFleet(repair=GROW)
+    web.with_substitute(6)
+    web.limit(most)
+    web.services = replace(web.services, prices=None)
+    web.run(12)
+    assert web.names("create", "delete") == [vm(4)]
+    web.services = replace(web.services, prices=PRICES)
+    web.run(2)
+    assert (web.names("create"), len(web.vms)) == ([vm(4)], most)

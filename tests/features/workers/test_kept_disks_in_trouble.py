@@ -1,0 +1,93 @@
+"""VMs that keep their disks, when tags are lost or full, or the fleet is to be deleted."""
+
+from __future__ import annotations
+
+import pytest
+
+from controller.core.protection import large_removal
+from controller.spec.values import Action
+from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, fleet_of
+
+pytestmark = pytest.mark.slow(seconds=0.1)
+SPOT = {"spot": {"regularPercentageAboveBase": 0, "evictionPolicy": "Deallocate"}}
+
+
+@pytest.mark.parametrize("spec", [{}, SPOT], ids=["regular", "spot"])
+def test_lost_tags_noticed_in_the_morning(spec: dict[str, object]) -> None:
+    """VMs whose record is lost when the night ends are started, and not taken for stopped or evicted."""
+    web = at_night(**spec)
+    web.skip(NIGHT_ENDS - web.minute)
+    web.write_tags({})
+    web.new_process()
+    web.run(8)
+    assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+
+
+@pytest.mark.parametrize("spec", [{}, SPOT], ids=["regular", "spot"])
+def test_deletion_at_night(spec: dict[str, object]) -> None:
+    """The deallocated VMs of a deleted fleet count when the deletions of several fleets are added up for an approval."""
+    web = at_night(**spec)
+    web.edit(state="Absent", deletionPolicy="Delete")
+    seen = web.preview()
+    assert large_removal.is_requested(web.fleet, seen.observed, seen.plan)
+    found = large_removal.removal_of(web.fleet, seen.observed, frozenset(), seen.ended_at)
+    assert (found.before, found.removed) == (3, 3)
+
+
+def test_room_for_records() -> None:
+    """A spec must leave tags for the lists of kept VMs and of VMs to clean up."""
+    spec = {"autoscale": rules(), "scaleIn": KEEP, "goneHooks": ["runner"]}
+    fleet_of(tags={f"t{number}": "x" for number in range(23)}, **spec)
+    with pytest.raises(AssertionError, match="24 tags exceed the limit of 23"):
+        fleet_of(tags={f"t{number}": "x" for number in range(24)}, **spec)
+
+
+def test_night_begins_during_a_replacement() -> None:
+    """If the night begins before the successor of a VM serves, that VM is deallocated, and replaced in the morning."""
+    web = at_night(update=quick(0))
+    morning(web)
+    web.edit(NEW)
+    web.until(lambda: web.marks)
+    web.edit(autoscale=rules({"name": "day", "from": "00:00", "until": "24:00", "running": 0}))
+    web.run(12)
+    assert (web.deallocated >= ALL, web.serving, web.sent("delete")) == (True, set(), [])
+    web.edit(autoscale=rules())
+    web.until(lambda: web.last.converged and web.images == {NEW: 3})
+
+
+def test_named_vm_is_deleted_at_night() -> None:
+    """While a deallocated VM of ``scaleIn.remove`` is deleted, no note asks for fewer replicas."""
+    web = at_night()
+    web.edit(scaleIn=KEEP | {"remove": [vm(1)]})
+    web.until(lambda: web.sent("delete"), 5)
+    assert "replicas is lowered" not in web.said
+
+
+def test_named_vm_of_a_removed_pool() -> None:
+    """While a VM of ``scaleIn.remove`` is drained because its pool is removed, no note asks for fewer replicas."""
+    web = RunningFleet(**pools(a=2, b=1), drain={"timeoutMinutes": 5})
+    web.edit(**pools(a=2), scaleIn={"remove": [vm(3)]})
+    web.run(1)
+    web.approve()
+    web.until(lambda: web.sent("drain"), 5)
+    assert "replicas is lowered" not in web.said
+
+
+def test_stalled_names_the_vm() -> None:
+    """If a VM that a person has drained keeps running at night, the condition Stalled says which one."""
+    web = ScalingFleet(autoscale=rules(), scaleIn=KEEP)
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(3)
+    web.edit(autoscale=rules({"name": "day", "from": "00:00", "until": "24:00", "running": 0}))
+    web.until(lambda: web.stalled == "SwitchedOff", 10)
+    assert f"{vm(1)}: a person has taken it out of service" in web.said
+
+
+def test_no_schedule_raises_the_count() -> None:
+    """With ``minReplicas: 0`` and only schedules with ``running``, the error does not ask for schedules."""
+    night = {"name": "night", "from": "19:00", "until": "07:00", "running": 0}
+    with pytest.raises(AssertionError, match="schedules with `running` only limit the count"):
+        fleet_of(autoscale=rules(night) | {"minReplicas": 0}, scaleIn=KEEP)
