@@ -1,7 +1,4 @@
-"""Callbacks that parse the options for selecting items: labels, paths, queries, conditions.
-
-The modules that parse them are imported only when the option is given.
-"""
+"""Callbacks that parse the options for selecting items: labels, paths, queries, conditions."""
 
 from __future__ import annotations
 

@@ -50,7 +50,6 @@ def display_width(text: str) -> int:
     """Return the columns of a terminal that a text takes: two for wide characters, none for combining ones."""
     if text.isascii():
         return len(text)
-    # Imported on use to keep the start fast: nearly all texts are ASCII.
     return cell_len(text)
 
 

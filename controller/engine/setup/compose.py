@@ -88,7 +88,7 @@ class Composition:
     clock_problem: Callable[[], str | None] = _no_problem
     clock_epoch: Callable[[], int] = _same_epoch
     preload: Callable[[], None] = _nothing
-    """Imports what the first operation on a VM needs, which would stop a running daemon for a third of a second."""
+    """Imports what the first change needs, which would stop a running daemon for a third of a second."""
     monotonic_clock: MonotonicClock = field(default_factory=WallClock)
     services: Services = NO_SERVICES
 
