@@ -13,7 +13,7 @@ COPY pyproject.toml README.md LICENSE ./
 COPY controller controller
 COPY providers providers
 COPY specs specs
-# Compiling bytecode here shortens each start from 1.2 s to 0.3 s; a container with a read-only root could not cache it.
+# Compiling bytecode here shortens each start by a second or more; a container with a read-only root could not cache it.
 RUN /opt/evenkeel/bin/pip install --no-cache-dir --disable-pip-version-check --no-compile \
       --no-deps --no-build-isolation . \
  && /opt/evenkeel/bin/pip uninstall --yes --disable-pip-version-check hatchling editables pip \

@@ -52,10 +52,14 @@ def main(arguments: Sequence[str]) -> int:
     )
     wanted = set(parser.parse_args(arguments).modules)
     found = {
-        meta.name.removesuffix(".py.meta"): outcomes_of(meta)
+        str(meta.relative_to(KEPT)).removesuffix(".py.meta"): outcomes_of(meta)
         for meta in sorted(KEPT.rglob("*.meta"))
     }
-    chosen = {name: one for name, one in found.items() if one and (not wanted or name in wanted)}
+    chosen = {
+        module: outcomes
+        for module, outcomes in found.items()
+        if outcomes and (not wanted or wanted & {module, Path(module).name})
+    }
     print(
         "| module | changes | refused by mypy | killed | survived | not run | killed of those run |"
     )
