@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.cli.output.exit_codes import CommandError
-from controller.core.disruption import marks, places
+from controller.core.disruption import marks, remaining_budget
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import LEAVING
@@ -70,11 +70,11 @@ def has_room(context: PlanningContext, wanted: Sequence[Mark]) -> bool:
         grows = mark.key in members and mark.reason is not None and not mark.waits
         return max(
             len(mark.text) + 1,
-            places.full_length(context, members[mark.key], mark.action) if grows else 0,
+            remaining_budget.full_length(context, members[mark.key], mark.action) if grows else 0,
         )
 
     before = sum(map(length, marks.read_marks(context.observed)))
-    return sum(map(length, wanted)) <= max(before, places.tag_room(context) - _SPARE)
+    return sum(map(length, wanted)) <= max(before, remaining_budget.tag_room(context) - _SPARE)
 
 
 def marks_value(context: PlanningContext, wanted: Sequence[Mark]) -> dict[str, str]:

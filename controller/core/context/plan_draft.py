@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import MemberDrift, Step, Victim
     from controller.core.placement.placement import PlacementResult
-    from controller.core.warm_pool.listing import Listing
+    from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 
@@ -79,7 +79,7 @@ class PlanDraft:
     awaited_in: set[str] = field(default_factory=set)
     unadmitted: list[Blocked] = field(default_factory=list)
     drift: tuple[MemberDrift, ...] = ()
-    warm_pool: Listing | None = None
+    warm_pool: WarmPoolDraft | None = None
     warming: list[str] = field(default_factory=list)
     started: list[Member] = field(default_factory=list)
     migration: MigrationProgress | None = None

@@ -11,7 +11,7 @@ from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect, present_marks
 from controller.core.disruption.causes import URGENCY, find_candidates
 from controller.core.disruption.order import in_order, state_rank
-from controller.core.disruption.places import Places
+from controller.core.disruption.remaining_budget import RemainingBudget
 from controller.core.disruption.work import (
     Work,
     has_substitutes,
@@ -61,16 +61,16 @@ def select(context: PlanningContext) -> Selection:
             found.pending.append((one, one.obstacle))
         else:
             in_line.append(one.member)
-    places = Places(context)
+    remaining_budget = RemainingBudget(context)
     for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
         one, mark = candidates[member.name], marks.get(member.name)
         work = Work(one, mark) if mark and one.has_begun(mark) else None
-        obstacle = places.take(one, work)
+        obstacle = remaining_budget.take(one, work)
         if (
             obstacle
             and work
             and has_substitutes(context, context.pools[member.name])
-            and places.take_substitute(one)
+            and remaining_budget.take_substitute(one)
         ):
             # It keeps its mark, or a scale-in would delete it or its substitute now.
             found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))

@@ -50,7 +50,7 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         one.name: (one, mark) for one, mark in begun(context, Reason.OPERATION) if mark.acted_at
     }
     yield from filter(None, (_in_progress(context, one, mark) for one, mark in requested.values()))
-    places, passed, hindered = fleet_budget(context.fleet).total, 0, 0
+    remaining_budget, passed, hindered = fleet_budget(context.fleet).total, 0, 0
     for member, operation in _next_operations(context):
         if member.name in requested:
             continue
@@ -64,9 +64,9 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
         elif not has_begun and hindered > MAX_PASSED:
             found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
-        elif not has_begun and (places <= 0 or passed > MAX_PASSED):
+        elif not has_begun and (remaining_budget <= 0 or passed > MAX_PASSED):
             found = found.hindered(_LATER, Effect.DELAYS)
-        places -= obstacle is None
+        remaining_budget -= obstacle is None
         hindered += obstacle is not None
         passed += 1
         yield found

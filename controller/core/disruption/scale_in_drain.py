@@ -10,7 +10,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import drain, marking, places
+from controller.core.disruption import drain, marking, remaining_budget
 from controller.core.disruption.candidate import Candidate
 from controller.core.disruption.marks import Mark, key_of
 from controller.core.disruption.work import is_committed
@@ -96,12 +96,14 @@ class _Drainer:
     def __init__(self, outcomes: Outcomes, short: Collection[str | None]) -> None:
         context = outcomes.context
         new = (
-            places.full_length(context, one.member, one.action)
+            remaining_budget.full_length(context, one.member, one.action)
             for one in marking.select(context).new
         )
         self._outcomes = outcomes
         self._short = short
-        self._characters = places.tag_room(context) - places.used_length(context) - sum(new)
+        self._characters = (
+            remaining_budget.tag_room(context) - remaining_budget.used_length(context) - sum(new)
+        )
         self._voters = sum(
             mark is not None and is_committed(mark) for mark in outcomes.marks.values()
         )
@@ -157,7 +159,7 @@ class _Drainer:
         length = (
             0
             if before and before.has_no_traffic
-            else places.full_length(context, one.member, one.action)
+            else remaining_budget.full_length(context, one.member, one.action)
         )
         if length > max(0, self._characters):
             return _NO_ROOM

@@ -14,45 +14,47 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.steps import Approval
-    from controller.core.warm_pool.listing import Listing
+    from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 _CHANGING = {WarmStage.NEW: "being installed", WarmStage.DEALLOCATING: "being deallocated"}
 
 
-def finish(listing: Listing, approval: Approval | None) -> None:
+def finish(warm_draft: WarmPoolDraft, approval: Approval | None) -> None:
     """Renew and refill the warm pools, and record them. A scale-in that waits for ``approval`` gives them no VM."""
-    deleted = upkeep.keep_up(listing)
+    deleted = upkeep.keep_up(warm_draft)
     if approval is None or approval.given or approval.removes_pool:
-        refilling.keep_victims(listing, deleted)
-    elif listing.context.fleet.scale_in.deallocates:
+        refilling.keep_victims(warm_draft, deleted)
+    elif warm_draft.context.fleet.scale_in.deallocates:
         words = "after the approval, surplus VMs are deallocated; only those in scaleIn.remove are deleted"
-        listing.draft.notes.append(words)
-    refilling.create_missing(listing)
-    listing.record()
-    listing.draft.notes += _notes(listing)
+        warm_draft.draft.notes.append(words)
+    refilling.create_missing(warm_draft)
+    warm_draft.record()
+    warm_draft.draft.notes += _notes(warm_draft)
 
 
-def _notes(listing: Listing) -> Iterator[str]:
-    context = listing.context
+def _notes(warm_draft: WarmPoolDraft) -> Iterator[str]:
+    context = warm_draft.context
     if recovered := sorted(context.observed.recovered_warm):
         yield f"the tag of the warm pool was lost; these deallocated VMs now count as warm: {', '.join(recovered)}"
-    yield from _kept(listing)
+    yield from _kept(warm_draft)
     for pool in context.fleet.pools:
-        members = listing.of_pool(pool)
-        if counts.warm_members(pool) or not all(listing.entry(one).is_kept for one in members):
-            yield "; ".join(_describe(listing, pool, members))
+        members = warm_draft.of_pool(pool)
+        if counts.warm_members(pool) or not all(warm_draft.entry(one).is_kept for one in members):
+            yield "; ".join(_describe(warm_draft, pool, members))
 
 
-def _kept(listing: Listing) -> Iterator[str]:
+def _kept(warm_draft: WarmPoolDraft) -> Iterator[str]:
     """Name the VMs that keep their disks, by what prevents their start."""
-    context = listing.context
+    context = warm_draft.context
     groups: dict[str | None, list[str]] = {}
-    for serial, one in sorted(listing.members.items()):
-        is_leaving = one.name in listing.joining or is_named(context.fleet, one)
-        if listing.entries[serial].is_kept and not is_leaving:
+    for serial, one in sorted(warm_draft.members.items()):
+        is_leaving = one.name in warm_draft.joining or is_named(context.fleet, one)
+        if warm_draft.entries[serial].is_kept and not is_leaving:
             why = (
-                fitness.defect(context, listing.pool_of(one), one) if is_deallocated(one) else None
+                fitness.defect(context, warm_draft.pool_of(one), one)
+                if is_deallocated(one)
+                else None
             )
             groups.setdefault(why, []).append(one.name)
     for why, names in groups.items():
@@ -63,20 +65,20 @@ def _kept(listing: Listing) -> Iterator[str]:
             yield f"{subject} deallocated until a scale-out; disks and public IP addresses are kept and billed"
 
 
-def _describe(listing: Listing, pool: Pool, members: Sequence[Member]) -> Iterator[str]:
-    context, wanted = listing.context, fitness.wanted(pool)
-    stages = [listing.entry(one).stage for one in members if one.name not in listing.broken]
+def _describe(warm_draft: WarmPoolDraft, pool: Pool, members: Sequence[Member]) -> Iterator[str]:
+    context, wanted = warm_draft.context, fitness.wanted(pool)
+    stages = [warm_draft.entry(one).stage for one in members if one.name not in warm_draft.broken]
     subject = f"the warm pool of pool {pool.name}" if pool.name else "the warm pool"
     yield f"{subject} has {stages.count(WarmStage.WARM)} of {wanted} VMs" + "".join(
         f", and {stages.count(stage)} {words}"
         for stage, words in _CHANGING.items()
         if stage in stages
     )
-    if broken := [one.name for one in members if one.name in listing.broken]:
+    if broken := [one.name for one in members if one.name in warm_draft.broken]:
         yield f"new VMs that do not serve are still running: {', '.join(broken)}"
     if wanted < counts.warm_members(pool):
         yield "maxReplicas leaves no room for more"
-    elif len(members) < wanted and not listing.room:
+    elif len(members) < wanted and not warm_draft.room:
         yield "the tags of the scale set have no room for more"
     elif len(members) < wanted and fitness.is_rolling(context, pool):
         yield "it is refilled after the rollout"

@@ -26,46 +26,48 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.warm_pool.listing import Listing
+    from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 _ROUNDING = timedelta(minutes=1)
 """The start of a drain is rounded up by at most this."""
 
 
-def keep_victims(listing: Listing, deleted: Collection[Member]) -> None:
+def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None:
     """Deallocate VMs that a scale-in would delete now, as far as their warm pools lack some. ``deleted`` are warm VMs."""
-    context, draft = listing.context, listing.draft
+    context, draft = warm_draft.context, warm_draft.draft
     steps = (
         one for one in draft.steps if isinstance(one, Delete) and one.reason is Reason.SCALE_IN
     )
     chosen = {victim.instance for step in steps for victim in step.victims}
     if context.fleet.scale_in.deallocates:
-        _keep_disks(listing, chosen)
+        _keep_disks(warm_draft, chosen)
         return
     kept: set[str] = set()
     for pool in (
         one for one in context.fleet.pools if chosen and not fitness.is_rolling(context, one)
     ):
-        lacking = _lacking(listing, pool, deleted)
+        lacking = _lacking(warm_draft, pool, deleted)
         victims = context.members_of(pool, (one for one in draft.deleted if one.name in chosen))
         for member in [one for one in victims if _is_reusable(context, pool, one)][:lacking]:
             why = "it is no longer needed, and the warm pool lacks a VM"
-            listing.deallocate(member, why, was_drained=context.fleet.drain is not None)
+            warm_draft.deallocate(member, why, was_drained=context.fleet.drain is not None)
             kept.add(member.name)
     draft.withdraw_deletions(kept)
-    kept |= _expected(listing, deleted, chosen)
+    kept |= _expected(warm_draft, deleted, chosen)
     draft.disruptions = [
         replace(one, is_kept=True) if one.instance in kept else one for one in draft.disruptions
     ]
 
 
-def _expected(listing: Listing, deleted: Collection[Member], chosen: Collection[str]) -> set[str]:
+def _expected(
+    warm_draft: WarmPoolDraft, deleted: Collection[Member], chosen: Collection[str]
+) -> set[str]:
     """Return the VMs of a scale-in that still wait for their drain, and for which a warm pool has room afterwards."""
-    context = listing.context
+    context = warm_draft.context
     names = [
         one.instance
-        for one in listing.draft.disruptions
+        for one in warm_draft.draft.disruptions
         if one.reason is Reason.SCALE_IN and one.instance not in chosen
     ]
     staying = {one.name: one for one in context.by_phase.staying} if names else {}
@@ -76,26 +78,26 @@ def _expected(listing: Listing, deleted: Collection[Member], chosen: Collection[
         reusable = [one.name for one in members if _is_reusable(context, pool, one)]
         if not fitness.is_rolling(context, pool):
             found.update(
-                reusable[: min(_lacking(listing, pool, deleted), listing.room - len(found))]
+                reusable[: min(_lacking(warm_draft, pool, deleted), warm_draft.room - len(found))]
             )
     return found
 
 
-def _lacking(listing: Listing, pool: Pool, deleted: Collection[Member]) -> int:
+def _lacking(warm_draft: WarmPoolDraft, pool: Pool, deleted: Collection[Member]) -> int:
     """Return how many more VMs the warm pool of a pool takes."""
-    present = sum(one not in deleted for one in listing.of_pool(pool))
-    return max(0, min(fitness.wanted(pool) - present, listing.room))
+    present = sum(one not in deleted for one in warm_draft.of_pool(pool))
+    return max(0, min(fitness.wanted(pool) - present, warm_draft.room))
 
 
-def _keep_disks(listing: Listing, chosen: Collection[str]) -> None:
+def _keep_disks(warm_draft: WarmPoolDraft, chosen: Collection[str]) -> None:
     """Deallocate all VMs of a scale-in that ``scaleIn.remove`` does not name. It has chosen only those for which that is possible."""
-    fleet, draft = listing.context.fleet, listing.draft
+    fleet, draft = warm_draft.context.fleet, warm_draft.draft
     kept = {
         one.name: one for one in draft.deleted if one.name in chosen and not is_named(fleet, one)
     }
     for member in kept.values():
         why = "it is no longer needed, and keeps its disks"
-        listing.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
+        warm_draft.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
     draft.withdraw_deletions(kept)
 
 
@@ -122,24 +124,24 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     )
 
 
-def create_missing(listing: Listing) -> None:
+def create_missing(warm_draft: WarmPoolDraft) -> None:
     """Create the VMs that warm pools lack, while nothing else changes: members need the quota first."""
-    context, draft = listing.context, listing.draft
+    context, draft = warm_draft.context, warm_draft.draft
     lacking: dict[str, int] = {}
     for pool in context.fleet.pools:
-        missing = fitness.wanted(pool) - len(listing.of_pool(pool))
-        missing = min(missing, listing.room - sum(lacking.values()))
-        if missing > 0 and _is_quiet(listing, pool):
+        missing = fitness.wanted(pool) - len(warm_draft.of_pool(pool))
+        missing = min(missing, warm_draft.room - sum(lacking.values()))
+        if missing > 0 and _is_quiet(warm_draft, pool):
             lacking[pool.name] = missing
     if not lacking:
         return
-    larger, present = _with_warm_members(listing, lacking)
+    larger, present = _with_warm_members(warm_draft, lacking)
     changes = [one for one in scaling.scale(larger, present) if one.pool.name in lacking]
     placed = [(one.pool, one.placed) for one in changes if one.placed]
     for step in naming.creations(larger, placed):
         why = f"for the warm pool; {step.why}"
         draft.add_step(replace(step, reason=Reason.WARM_POOL, why=why, replaces=None))
-        listing.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
+        warm_draft.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
     draft.blocked += (
         replace(one, detail=f"for the warm pool: {one.detail}", optional=True)
         for change in changes
@@ -147,13 +149,13 @@ def create_missing(listing: Listing) -> None:
     )
 
 
-def _is_quiet(listing: Listing, pool: Pool) -> bool:
-    context, draft = listing.context, listing.draft
+def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
+    context, draft = warm_draft.context, warm_draft.draft
     by_phase, members = context.by_phase, context.members_of(pool, context.by_phase.staying)
     is_changing = any(isinstance(step, Create | Delete | Operate) for step in draft.steps)
     is_busy = (
         draft.warming
-        or listing.joining
+        or warm_draft.joining
         or by_phase.creating
         or by_phase.deleting
         or context.decisions.replacing
@@ -196,18 +198,18 @@ def _obstacle(context: PlanningContext, members: Collection[Member]) -> Blocked 
 
 
 def _with_warm_members(
-    listing: Listing, lacking: Mapping[str, int]
+    warm_draft: WarmPoolDraft, lacking: Mapping[str, int]
 ) -> tuple[PlanningContext, list[Member]]:
     """Return the fleet as if all warm VMs were started, so that new ones are placed where a scale-out needs them."""
-    context = listing.context
+    context = warm_draft.context
     present = [*context.by_phase.staying]
     warm = {
         one.name: pool
         for pool in context.fleet.pools
         if pool.name in lacking
-        for one in listing.of_pool(pool)
+        for one in warm_draft.of_pool(pool)
     }
-    present += (one for one in listing.members.values() if one.name in warm)
+    present += (one for one in warm_draft.members.values() if one.name in warm)
     context = starting.with_pools(context, warm)
     pools = {
         pool.name: replace(

@@ -17,7 +17,7 @@ from controller.core.protection import suspension
 from controller.core.scaling import scaling
 from controller.core.scaling.new_budget import new_budget
 from controller.core.warm_pool import fitness
-from controller.core.warm_pool.listing import open_listing
+from controller.core.warm_pool.draft import open_draft
 from controller.core.warm_pool.record import WarmStage, is_deallocated
 from controller.spec.values import Action, Process, WhenUnsatisfiable
 from providers.base import PowerState
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.warm_pool.listing import Listing
+    from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 START_TIMEOUT = timedelta(minutes=10)
@@ -51,7 +51,7 @@ _WHY = "a VM is missing, and this one from the warm pool starts faster than a ne
 
 def start_warm_vms(context: PlanningContext, draft: PlanDraft) -> None:
     """Begin the decisions about warm pools, if the fleet has or wants any: start VMs for the pools that lack some."""
-    draft.warm_pool = open_listing(context, draft)
+    draft.warm_pool = open_draft(context, draft)
     if draft.warm_pool:
         take(draft.warm_pool, draft.active)
 
@@ -62,30 +62,32 @@ def with_started(context: PlanningContext, draft: PlanDraft) -> PlanningContext:
     return with_pools(context, {member.name: pools[member.pool or ""] for member in draft.started})
 
 
-def take(listing: Listing, staying: Sequence[Member]) -> None:
+def take(warm_draft: WarmPoolDraft, staying: Sequence[Member]) -> None:
     """Start VMs for the pools that lack some."""
-    context, draft = listing.context, listing.draft
+    context, draft = warm_draft.context, warm_draft.draft
     for pool in context.fleet.pools:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
         present = context.members_of(pool, (*staying, *context.unclaimed))
-        available = [vm for vm in listing.of_pool(pool) if _is_available(listing, pool, vm)]
-        for member in _chosen(listing, pool, available, present):
-            if _is_affordable(listing, pool, member, staying):
-                _bring_in(listing, member)
+        available = [vm for vm in warm_draft.of_pool(pool) if _is_available(warm_draft, pool, vm)]
+        for member in _chosen(warm_draft, pool, available, present):
+            if _is_affordable(warm_draft, pool, member, staying):
+                _bring_in(warm_draft, member)
         if available and context.fleet.placement.when_unsatisfiable is WhenUnsatisfiable.RELAX:
             larger = with_started(context, draft)
             for member in _in_place_of_new(larger, pool, available, [*staying, *draft.started]):
-                if _is_affordable(listing, pool, member, staying):
-                    _bring_in(listing, member)
+                if _is_affordable(warm_draft, pool, member, staying):
+                    _bring_in(warm_draft, member)
 
 
-def _is_affordable(listing: Listing, pool: Pool, member: Member, staying: Sequence[Member]) -> bool:
+def _is_affordable(
+    warm_draft: WarmPoolDraft, pool: Pool, member: Member, staying: Sequence[Member]
+) -> bool:
     """Whether the cost limits allow the start of a VM. If not, the creation that is tried instead reports them."""
-    context, found = listing.context, member.instance
-    if context.observed.costs is None or _is_on_its_way(listing, member):
+    context, found = warm_draft.context, member.instance
+    if context.observed.costs is None or _is_on_its_way(warm_draft, member):
         return True
-    costs = new_budget(context, (*staying, *listing.draft.started)).costs
+    costs = new_budget(context, (*staying, *warm_draft.draft.started)).costs
     return not (costs and costs.refusal(pool, found.size, found.priority))
 
 
@@ -123,15 +125,15 @@ def with_pools(context: PlanningContext, pools: dict[str, Pool]) -> PlanningCont
     )
 
 
-def is_late(listing: Listing, member: Member) -> bool:
+def is_late(warm_draft: WarmPoolDraft, member: Member) -> bool:
     """Whether a VM has been starting for too long."""
-    started_at = listing.entry(member).started_at
-    return started_at is not None and abs(listing.context.now - started_at) > START_TIMEOUT
+    started_at = warm_draft.entry(member).started_at
+    return started_at is not None and abs(warm_draft.context.now - started_at) > START_TIMEOUT
 
 
-def _is_available(listing: Listing, pool: Pool, member: Member) -> bool:
-    context, stage = listing.context, listing.entry(member).stage
-    if fitness.defect(context, pool, member) or is_late(listing, member):
+def _is_available(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool:
+    context, stage = warm_draft.context, warm_draft.entry(member).stage
+    if fitness.defect(context, pool, member) or is_late(warm_draft, member):
         return False
     if is_deallocated(member):
         return stage is not WarmStage.NEW and _may_start(context, pool, member)
@@ -140,7 +142,7 @@ def _is_available(listing: Listing, pool: Pool, member: Member) -> bool:
         return not (is_leaving or fitness.broken_since(context, pool, member))
     is_running = member.instance.power_state is PowerState.RUNNING
     # A new VM would stay for good beside one that keeps its disks, so the end of its deallocation is awaited.
-    is_awaited = listing.entry(member).is_kept and member.instance.power_state in _GOING_OFF
+    is_awaited = warm_draft.entry(member).is_kept and member.instance.power_state in _GOING_OFF
     is_free = is_running and not marks.is_busy(member.instance)
     return stage is WarmStage.STARTING or is_awaited or is_free
 
@@ -164,10 +166,10 @@ def _may_start(context: PlanningContext, pool: Pool, member: Member) -> bool:
 
 
 def _chosen(
-    listing: Listing, pool: Pool, available: list[Member], present: Sequence[Member]
+    warm_draft: WarmPoolDraft, pool: Pool, available: list[Member], present: Sequence[Member]
 ) -> Iterator[Member]:
     """Yield the VMs to take: those on their way, and others where the spread allows one. The rest is left to creations."""
-    context = listing.context
+    context = warm_draft.context
     domains = context.domains(present)
     priorities = Counter(one.instance.priority for one in present)
     targets = spot_mix.targets(pool.spot, pool.replicas)
@@ -178,7 +180,7 @@ def _chosen(
             _share(context, domains, context.topology.domain_of(one)),
         )
         return (
-            not _is_on_its_way(listing, one),
+            not _is_on_its_way(warm_draft, one),
             priorities[priority] >= targets[priority],
             share,
             one.name,
@@ -188,7 +190,9 @@ def _chosen(
         if not available:
             return
         fitting = (
-            one for one in available if _is_on_its_way(listing, one) or _fits(context, domains, one)
+            one
+            for one in available
+            if _is_on_its_way(warm_draft, one) or _fits(context, domains, one)
         )
         member = min(fitting, key=rank, default=None)
         if member is None:
@@ -202,8 +206,8 @@ def _chosen(
         yield member
 
 
-def _is_on_its_way(listing: Listing, member: Member) -> bool:
-    return not is_deallocated(member) or listing.entry(member).stage is WarmStage.STARTING
+def _is_on_its_way(warm_draft: WarmPoolDraft, member: Member) -> bool:
+    return not is_deallocated(member) or warm_draft.entry(member).stage is WarmStage.STARTING
 
 
 def _share(context: PlanningContext, domains: Counter[str], name: str) -> float:
@@ -231,11 +235,11 @@ def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Memb
     return all(domains[name] + other_pools < cap for cap in caps if cap)
 
 
-def _bring_in(listing: Listing, member: Member) -> None:
-    listing.joining.add(member.name)
-    listing.draft.started.append(member)
-    is_new = listing.entry(member).stage is WarmStage.NEW
+def _bring_in(warm_draft: WarmPoolDraft, member: Member) -> None:
+    warm_draft.joining.add(member.name)
+    warm_draft.draft.started.append(member)
+    is_new = warm_draft.entry(member).stage is WarmStage.NEW
     if is_deallocated(member):
-        listing.start(member, _WHY)
+        warm_draft.start(member, _WHY)
     elif is_new or member.instance.power_state is PowerState.RUNNING:
-        listing.release(member)
+        warm_draft.release(member)

@@ -26,7 +26,7 @@ from providers.base import PowerState, ProvisioningState
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Member
-    from controller.core.warm_pool.listing import Listing
+    from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 _SURPLUS = "the warm pool has more VMs than the spec wants"
@@ -34,74 +34,76 @@ _NEXT_ATTEMPT = timedelta(hours=6)
 """A new VM that does not serve is kept this long: the next one from the same template would probably fail as well."""
 
 
-def keep_up(listing: Listing) -> list[Member]:
+def keep_up(warm_draft: WarmPoolDraft) -> list[Member]:
     """Take the next step with each VM that no scale-out has taken. Return those that are deleted."""
-    unwanted = _unwanted(listing)
+    unwanted = _unwanted(warm_draft)
     victims: list[tuple[Member, str]] = []
-    for member in [one for one in listing.members.values() if one.name not in listing.joining]:
-        pool, stage = listing.pool_of(member), listing.entry(member).stage
+    for member in [
+        one for one in warm_draft.members.values() if one.name not in warm_draft.joining
+    ]:
+        pool, stage = warm_draft.pool_of(member), warm_draft.entry(member).stage
         if is_deallocated(member) and stage is not WarmStage.NEW:
-            listing.set_stage(member, WarmStage.WARM)
+            warm_draft.set_stage(member, WarmStage.WARM)
             victims += [(member, unwanted[member.name])] if member.name in unwanted else []
         elif stage is WarmStage.NEW and pool is not None and member.name not in unwanted:
-            _prepare(listing, pool, member)
+            _prepare(warm_draft, pool, member)
         else:
-            _follow(listing, member)
-    deleted = [(member, why) for member, why in victims if _may_delete(listing, member)]
+            _follow(warm_draft, member)
+    deleted = [(member, why) for member, why in victims if _may_delete(warm_draft, member)]
     if deleted:
         rows = tuple(Victim(member.name, why) for member, why in deleted)
-        listing.draft.add_step(Delete(Reason.WARM_POOL, rows, inferred=False))
+        warm_draft.draft.add_step(Delete(Reason.WARM_POOL, rows, inferred=False))
     return [member for member, _ in deleted]
 
 
-def _unwanted(listing: Listing) -> dict[str, str]:
+def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     """Return why VMs are not wanted, by name. Of a surplus, those that are not deallocated yet go first."""
-    context = listing.context
+    context = warm_draft.context
     found = {
         one.name: "it did not start in time"
-        if starting.is_late(listing, one)
-        else fitness.defect(context, listing.pool_of(one), one)
-        for one in listing.members.values()
+        if starting.is_late(warm_draft, one)
+        else fitness.defect(context, warm_draft.pool_of(one), one)
+        for one in warm_draft.members.values()
     }
     for pool in context.fleet.pools:
-        good = [one for one in listing.of_pool(pool) if not found[one.name]]
+        good = [one for one in warm_draft.of_pool(pool) if not found[one.name]]
         good.sort(key=lambda one: (not is_deallocated(one), context.blockers.may_delete(one.name)))
-        good.sort(key=lambda one: not listing.entry(one).is_kept)
+        good.sort(key=lambda one: not warm_draft.entry(one).is_kept)
         found |= {one.name: _SURPLUS for one in good[fitness.wanted(pool) :]}
-    kept = {one.name for one in listing.members.values() if _keeps_disks(listing, one)}
+    kept = {one.name for one in warm_draft.members.values() if _keeps_disks(warm_draft, one)}
     unwanted = {name: why for name, why in found.items() if why and name not in kept}
-    return unwanted or _for_room(listing)
+    return unwanted or _for_room(warm_draft)
 
 
-def _keeps_disks(listing: Listing, member: Member) -> bool:
-    return listing.entry(member).is_kept and not is_named(listing.context.fleet, member)
+def _keeps_disks(warm_draft: WarmPoolDraft, member: Member) -> bool:
+    return warm_draft.entry(member).is_kept and not is_named(warm_draft.context.fleet, member)
 
 
-def _for_room(listing: Listing) -> dict[str, str]:
+def _for_room(warm_draft: WarmPoolDraft) -> dict[str, str]:
     """Return one deallocated VM if a replacement waits for the quota or the address that it may use."""
-    context, draft = listing.context, listing.draft
+    context, draft = warm_draft.context, warm_draft.draft
     is_waiting = bool(context.decisions.replacing) and early_deletion.lacks_room(draft.blocked)
     is_changing = any(placed.choices for _, placed in draft.placed)
     if not is_waiting or is_changing or context.by_phase.creating or context.by_phase.deleting:
         return {}
     spare = (
         one.name
-        for one in listing.members.values()
-        if one.name not in listing.joining
+        for one in warm_draft.members.values()
+        if one.name not in warm_draft.joining
         and is_deallocated(one)
-        and not _keeps_disks(listing, one)
+        and not _keeps_disks(warm_draft, one)
         and context.blockers.may_delete(one.name)
     )
     return dict.fromkeys(islice(spare, 1), "a replacement needs its quota or address")
 
 
-def _may_delete(listing: Listing, member: Member) -> bool:
-    context = listing.context
+def _may_delete(warm_draft: WarmPoolDraft, member: Member) -> bool:
+    context = warm_draft.context
     if any(one.pool == member.pool for one in context.by_phase.outside):
         return (
             False  # Its pool may have been removed by mistake, so it stays as long as the members.
         )
-    pool = listing.pool_of(member)
+    pool = warm_draft.pool_of(member)
     if (
         pool
         and fitness.wanted(pool)
@@ -115,13 +117,13 @@ def _may_delete(listing: Listing, member: Member) -> bool:
         else failed_deletions.blocker(context, member.name)
     )
     if blocked:
-        listing.draft.blocked.append(replace(blocked, optional=True))
+        warm_draft.draft.blocked.append(replace(blocked, optional=True))
     return blocked is None
 
 
-def _follow(listing: Listing, member: Member) -> None:
+def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
     """Wait for a start or deallocation, repeat a deallocation that was not sent, or release a VM that is on."""
-    context, entry, found = listing.context, listing.entry(member), member.instance
+    context, entry, found = warm_draft.context, warm_draft.entry(member), member.instance
     is_changing = marks.is_busy(found) or found.power_state in {
         PowerState.STARTING,
         PowerState.DEALLOCATING,
@@ -131,9 +133,13 @@ def _follow(listing: Listing, member: Member) -> None:
         found.power_state is PowerState.UNKNOWN
         and found.provisioning_state is ProvisioningState.SUCCEEDED
     )
-    if entry.stage is not WarmStage.NEW and is_changing and not starting.is_late(listing, member):
+    if (
+        entry.stage is not WarmStage.NEW
+        and is_changing
+        and not starting.is_late(warm_draft, member)
+    ):
         return
-    pool = listing.pool_of(member)
+    pool = warm_draft.pool_of(member)
     is_wanted = (
         entry.stage is WarmStage.DEALLOCATING and pool and (entry.is_kept or fitness.wanted(pool))
     )
@@ -142,9 +148,9 @@ def _follow(listing: Listing, member: Member) -> None:
         or fitness.defect(context, pool, member)
         or fitness.must_keep_running(context, member)
     ):
-        listing.release(member)
+        warm_draft.release(member)
     elif context.observed.locks is not None:
-        listing.deallocate(
+        warm_draft.deallocate(
             member,
             "it is listed for the warm pool, but still runs",
             was_drained=entry.was_drained,
@@ -152,30 +158,30 @@ def _follow(listing: Listing, member: Member) -> None:
         )
 
 
-def _prepare(listing: Listing, pool: Pool, member: Member) -> None:
+def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
     """Install the extensions of a new VM, and take it out of service when it has shown that it serves."""
-    context = listing.context
+    context = warm_draft.context
     has_failed = classify(member.instance, context.now) in LEAVING or is_deallocated(member)
     broken_since = fitness.broken_since(context, pool, member)
     retry_at = broken_since + _NEXT_ATTEMPT if broken_since else None
     is_given_up = retry_at is not None and retry_at <= context.now
     serves = member_serves(pool, member, context.now) is Answer.YES
     if has_failed or is_given_up or fitness.must_keep_running(context, member):
-        listing.release(member)
+        warm_draft.release(member)
     elif retry_at:
-        listing.broken.add(member.name)
+        warm_draft.broken.add(member.name)
         detail = "it was created for the warm pool, but does not serve; check the template"
-        listing.draft.blocked.append(
+        warm_draft.draft.blocked.append(
             Blocked(Prevented.NOT_SERVING, detail, member.name, retry_at, optional=True)
         )
     elif not serves:
         extensions.install_next(
-            starting.with_pools(context, {member.name: pool}), listing.draft, member
+            starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
     elif context.fleet.drain is not None:
         # It gets connections by now. With this mark, the scale-in drains it before any VM that serves.
-        listing.release(member)
+        warm_draft.release(member)
         mark = marks.Mark(marks.key_of(member), Reason.SCALE_IN)
-        listing.new_marks.append(mark.draining(context.now))
+        warm_draft.new_marks.append(mark.draining(context.now))
     elif context.observed.locks is not None:
-        listing.deallocate(member, "it is set up, and waits for a scale-out", was_drained=False)
+        warm_draft.deallocate(member, "it is set up, and waits for a scale-out", was_drained=False)

@@ -11,7 +11,7 @@ from controller.core.disruption import (
     marking,
     operations,
     outdated,
-    places,
+    remaining_budget,
     replacement,
 )
 from controller.core.disruption.floor import Floor
@@ -105,7 +105,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "budget-ignored": Bug(
         "any number of VMs is marked at a time",
-        ((places.Places, "_in_budget", _nothing), NO_GUARD),
+        ((remaining_budget.RemainingBudget, "_in_budget", _nothing), NO_GUARD),
         _worlds(Event.GOOD_DATA, replicas=3),
     ),
     "zones-disrupted-together": Bug(

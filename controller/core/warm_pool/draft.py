@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(slots=True)
-class Listing:
+class WarmPoolDraft:
     """The decisions about warm VMs in one plan.
 
     Attributes:
@@ -133,7 +133,7 @@ def number_of(member: Member) -> int:
     return serial_of(member.name) or 0
 
 
-def open_listing(context: PlanningContext, draft: PlanDraft) -> Listing | None:
+def open_draft(context: PlanningContext, draft: PlanDraft) -> WarmPoolDraft | None:
     """Return the listed VMs that exist or may still be created; None if the fleet has and wants no warm pool."""
     observed = context.observed
     fleet = context.fleet
@@ -149,4 +149,4 @@ def open_listing(context: PlanningContext, draft: PlanDraft) -> Listing | None:
     entries |= {
         serial: stored[serial] for serial in context.open_serials.missing if serial in stored
     }
-    return Listing(context, draft, entries, members)
+    return WarmPoolDraft(context, draft, entries, members)

@@ -1,4 +1,4 @@
-"""The places for marked VMs that are left: in the budget, in the tag, and in this hour."""
+"""How many more VMs can be disrupted: by the budget, by the room in ``evenkeel-leaving``, and in this hour."""
 
 from __future__ import annotations
 
@@ -96,8 +96,8 @@ def used_length(context: PlanningContext) -> int:
     )
 
 
-class Places:
-    """The places that are left in the budget, in the tag, and in this hour."""
+class RemainingBudget:
+    """What is left of the disruption budget, of the room in ``evenkeel-leaving``, and of the limit for this hour."""
 
     def __init__(self, context: PlanningContext) -> None:
         fleet = context.fleet
