@@ -92,10 +92,10 @@ def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanD
         stuck=tuple(sorted(pending_deletions.stuck_names(context.memory, context.now))),
         installing=tuple(draft.installing),
         warming=tuple(draft.warming),
-        remains=tuple(member.name for member in context.decisions.remains),
+        undeleted_failures=tuple(member.name for member in context.decisions.undeleted_failures),
         undecided=tuple(
             one.name
-            for one in context.by_phase.staying
+            for one in context.by_phase.active
             if not one.is_normal and is_being_stopped(one.instance)
         ),
     )

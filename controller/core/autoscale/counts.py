@@ -100,7 +100,7 @@ def read_counts(fleet: Fleet, observed: Observed) -> dict[str, PoolCount]:
 
 
 def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
-    members, now = _staying(fleet, observed), observed.observed_at
+    members, now = _active(fleet, observed), observed.observed_at
     stored = _entries(fleet, members, text, now)
     existing = _count(fleet, observed, members, stored)
     if created_at := _newer_than_tags(observed):
@@ -162,12 +162,12 @@ def free_tags(fleet: Fleet, observed: Observed) -> int:
 
 def count_members(fleet: Fleet, observed: Observed) -> Counter[str]:
     """Count the VMs of each pool, without failed ones, warm ones and those that exist beside one that they replace."""
-    members = _staying(fleet, observed)
+    members = _active(fleet, observed)
     stored = _entries(fleet, members, stored_text(observed), observed.observed_at)
     return _count(fleet, observed, members, stored)
 
 
-def _staying(fleet: Fleet, observed: Observed) -> list[Member]:
+def _active(fleet: Fleet, observed: Observed) -> list[Member]:
     now, adopted = observed.observed_at, {name.lower() for name in fleet.adopt}
     joining = (one for one in observed.members if not one.owned and one.name.lower() in adopted)
     return [

@@ -108,7 +108,7 @@ def _members(
         excused.update(one.member.name for one in selection.new)
     excused.update(one.member.name for one in selection.active if not one.mark.is_by_person)
     excused.update(name for name, mark in context.marks.items() if mark.reason in _LEAVING_SERVICE)
-    members = context.members_of(pool, context.by_phase.staying)
+    members = context.members_of(pool, context.by_phase.active)
     stuck = sum(
         context.serving[one.name] is Answer.NO and one.name not in excused for one in members
     )
@@ -130,7 +130,7 @@ def after_observation(context: PlanningContext) -> ScalingMemory:
         CREATION_TIMEOUT, timedelta(minutes=context.fleet.update.progress_deadline_minutes)
     )
     starting, measured = [], []
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         pool = context.pools[member.name]
         since = before.get(member.name) or _first_seen(context, member, deadline)
         if since is None or pool.autoscale is None or now - since > deadline:

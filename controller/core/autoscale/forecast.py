@@ -121,7 +121,7 @@ def _changes(
         if (one.pool or "") in pools
     }
     existing = [
-        one for one in (*context.by_phase.staying, *context.observed.warm) if one.name in by_member
+        one for one in (*context.by_phase.active, *context.observed.warm) if one.name in by_member
     ]
     members = {
         name: [one for one in existing if by_member[one.name] is pool]

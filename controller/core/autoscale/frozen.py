@@ -26,10 +26,12 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
     if not context.observed.exists:
         return
     by_phase = context.by_phase
-    remains = tuple(member for member in by_phase.failed if not context.counts(member))
-    draft.active = [*by_phase.staying, *filter(context.counts, by_phase.failed)]
+    undeleted_failures = tuple(member for member in by_phase.failed if not context.counts(member))
+    draft.active = [*by_phase.active, *filter(context.counts, by_phase.failed)]
     # These decisions are only for the creations. The plan of a frozen fleet does not report failed VMs as replaced.
-    context = context.with_decisions(Decisions(remains, sources=sources.find_sources(context, {})))
+    context = context.with_decisions(
+        Decisions(undeleted_failures, sources=sources.find_sources(context, {}))
+    )
     starting.start_warm_vms(context, draft)
     scaled, counted = starting.with_started(context, draft), [*draft.active, *draft.started]
     for change in () if context.fleet.identity else scaling.scale(scaled, counted):
@@ -42,7 +44,7 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
     surplus = context.surplus()
     needed = (
         member
-        for member in by_phase.staying
+        for member in by_phase.active
         if member.name in context.marks and context.marks[member.name].reason in _OF_SCALE_IN
         if context.pools[member.name].autoscale and not surplus[context.pools[member.name].name]
     )

@@ -28,9 +28,9 @@ def automatic_deletions(context: PlanningContext, draft: PlanDraft) -> int:
 
 def _returned(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the substitutes that are deleted because the VMs of a failed zone serve again."""
-    victims, staying = {one.instance for one in draft.explicit}, context.by_phase.staying
-    named = {one.instance.tags.get(SUBSTITUTE_FOR) for one in staying if one.name in victims}
-    back = (one.name for one in staying if one.name in named and one.name not in victims)
+    victims, active = {one.instance for one in draft.explicit}, context.by_phase.active
+    named = {one.instance.tags.get(SUBSTITUTE_FOR) for one in active if one.name in victims}
+    back = (one.name for one in active if one.name in named and one.name not in victims)
     return sum(context.health[name] is Answer.YES for name in back)
 
 

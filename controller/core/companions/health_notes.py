@@ -77,7 +77,7 @@ def _overdue(
 
     return {
         one.name: key
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.name in waiting and (one.instance.created_at or long_ago) <= long_ago
         for key in waiting[one.name]
         if key in memory.pools and keeps(key, memory.pools[key], one.name)

@@ -29,6 +29,7 @@ from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.spread import Cell, Layout
 from controller.core.protection import deletion_blockers
 from providers.base import Priority
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -59,9 +60,9 @@ class MembersByPhase:
         unmanaged: Not managed, and not adopted in this pass.
         deleting: Being deleted.
         failed: Failed creations and evicted VMs, which are replaced.
-        staying: All other managed VMs.
-        creating: Those of ``staying`` that are being created.
-        unhealthy: Those of ``staying`` that are unhealthy, degraded or failed.
+        active: All other managed VMs.
+        creating: Those of ``active`` that are being created.
+        unhealthy: Those of ``active`` that are unhealthy, degraded or failed.
         stuck_deleting: Being deleted for so long that other changes do not wait for them.
         outside: In none of the groups above but ``deleting``, because the spec no longer has their pool.
     """
@@ -69,7 +70,7 @@ class MembersByPhase:
     unmanaged: tuple[Member, ...]
     deleting: tuple[Member, ...]
     failed: tuple[Member, ...]
-    staying: tuple[Member, ...]
+    active: tuple[Member, ...]
     creating: tuple[Member, ...]
     unhealthy: tuple[Member, ...]
     stuck_deleting: tuple[Member, ...] = ()
@@ -78,7 +79,7 @@ class MembersByPhase:
     @property
     def live(self) -> tuple[Member, ...]:
         """Managed VMs that are not being deleted, by name."""
-        return tuple(sorted(self.staying + self.failed + self.outside, key=_NAME))
+        return tuple(sorted(self.active + self.failed + self.outside, key=_NAME))
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,12 +110,12 @@ class Decisions:
     """What early phases of a plan decide, and later ones take as given.
 
     Attributes:
-        remains: VMs that are off and replaced, but cannot be deleted yet.
+        undeleted_failures: VMs that are off and replaced, but cannot be deleted yet.
         replacing: VMs in whose place others are created, with the reason.
         sources: What the new VMs of pools with a rollout are created from, by pool name.
     """
 
-    remains: tuple[Member, ...] = ()
+    undeleted_failures: tuple[Member, ...] = ()
     replacing: Mapping[str, Reason] = field(default_factory=dict)
     sources: Mapping[str, Source] = field(default_factory=dict)
 
@@ -212,7 +213,7 @@ class PlanningContext:
     def _not_serving_since(self) -> dict[str, datetime]:
         known = {name: moment for name, _, moment in self.memory.not_serving_since}
         stored = dict(read_pace(self.observed).not_serving)
-        for member in self.by_phase.staying if stored else ():
+        for member in self.by_phase.active if stored else ():
             if not member.adopted and (moment := stored.get(serials.serial_of(member.name) or 0)):
                 known[member.name] = min(moment, known.get(member.name, self.now))
         return known
@@ -222,7 +223,7 @@ class PlanningContext:
         """The number of managed VMs, without failed and evicted ones that are certainly off."""
         by_phase = self.by_phase
         off = sum(not self.counts(member) for member in (*by_phase.failed, *by_phase.outside))
-        return len(by_phase.staying) + len(by_phase.failed) + len(by_phase.outside) - off
+        return len(by_phase.active) + len(by_phase.failed) + len(by_phase.outside) - off
 
     def counts(self, member: Member) -> bool:
         """Whether a VM counts towards the size of the fleet: it is no failed or evicted VM that is certainly off."""
@@ -230,7 +231,7 @@ class PlanningContext:
 
     def surplus(self) -> Counter[str]:
         """Count the VMs that each pool has beyond its replicas, by pool name."""
-        members = (*self.by_phase.staying, *self.by_phase.failed)
+        members = (*self.by_phase.active, *self.by_phase.failed)
         counted = (one for one in members if self.counts(one) and one.name not in self.lost)
         present = Counter(self.pools[one.name].name for one in counted)
         return present - Counter({pool.name: pool.replicas for pool in self.fleet.pools})
@@ -348,14 +349,12 @@ def build_context(
     )
 
 
-def count_staying(fleet: Fleet, observed: Observed, now: datetime) -> Counter[str]:
-    """Count the ``staying`` VMs by pool name, faster than by building the whole context."""
+def count_active(fleet: Fleet, observed: Observed, now: datetime) -> Counter[str]:
+    """Count the ``active`` VMs by pool name, faster than by building the whole context."""
     managed = (*observed.owned, *_adopting(fleet, observed, now))
-    staying = [
-        one for one in managed if one.is_normal or classify(one.instance, now) not in LEAVING
-    ]
+    active = [one for one in managed if one.is_normal or classify(one.instance, now) not in LEAVING]
     pools = assign_pools(fleet, managed, now)
-    return Counter([pools[one.name].name for one in staying if one.name in pools])
+    return Counter([pools[one.name].name for one in active if one.name in pools])
 
 
 def _adopting(fleet: Fleet, observed: Observed, now: datetime) -> tuple[Member, ...]:
@@ -403,9 +402,13 @@ def _sort(
         unmanaged=tuple(one for one in observed.members if not (one.owned or one.name in phases)),
         deleting=tuple(one for one in leaving if one.name not in stuck),
         failed=in_phase(*FAILED_OR_EVICTED),
-        staying=tuple([member for member in managed if phases[member.name] not in LEAVING]),
+        active=tuple([member for member in managed if phases[member.name] not in LEAVING]),
         creating=in_phase(Phase.CREATING),
         unhealthy=in_phase(*UNHEALTHY_PHASES),
         stuck_deleting=tuple(one for one in leaving if one.name in stuck),
         outside=tuple(one for one in outside if phases[one.name] is not Phase.DELETING),
     )
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -68,7 +68,7 @@ def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | No
     fleet, pool = _fleet(context), context.pools[member.name]
     if member.name not in fleet.refused:
         return None
-    old, allowed = fleet.actual[member.name], allowance(context, context.by_phase.staying).allowed
+    old, allowed = fleet.actual[member.name], allowance(context, context.by_phase.active).allowed
     after = allowed - Counter([old]) + Counter([fleet.terms.successor(pool, old)])
     excess = fleet.terms.excess(after)
     return Blocked(Prevented.COST_LIMIT, f"with its successor, {excess}") if excess else None
@@ -77,7 +77,7 @@ def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | No
 @once_per_context
 def shortage(context: PlanningContext) -> Blocked | None:
     """Return that the missing VMs do not fit. No old VM could then be deleted, and a surge would stay for good."""
-    found = allowance(context, context.by_phase.staying)
+    found = allowance(context, context.by_phase.active)
     terms, after = found.terms, found.kept + _refilled(context, found)
     for pool in context.fleet.pools:
         present = Counter(one.vm.priority for one in _of_pool(after, pool.name).elements())
@@ -115,7 +115,7 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
 
 def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
     apart = {*context.decisions.replacing, *context.lost, *draft.above_limit}
-    return [*(one for one in context.by_phase.staying if one.name not in apart), *draft.started]
+    return [*(one for one in context.by_phase.active if one.name not in apart), *draft.started]
 
 
 def is_in_use(context: PlanningContext) -> bool:
@@ -156,20 +156,20 @@ def _fleet(context: PlanningContext) -> _Fleet:
 
 def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
     """Allow more expensive successors for all VMs or for none, so that no rollout stops halfway."""
-    terms, staying = now.terms, context.by_phase.staying
+    terms, active = now.terms, context.by_phase.active
     pools = {pool.name: pool for pool in context.fleet.pools}
-    kinds = {now.actual[one.name] for one in staying} if terms.facts.limits else set()
+    kinds = {now.actual[one.name] for one in active} if terms.facts.limits else set()
     following = {old: terms.successor(pools[old.pool], old) for old in kinds}
     dearer = {
         one.name: following[old]
-        for one in staying
+        for one in active
         if (old := now.actual[one.name]) in following and following[old] != old
         if terms.costs_more(Counter([old]), Counter([following[old]]))
     }
     if not dearer:
         return now
     then = _Fleet(terms, now.actual, {**now.actual, **dearer}, now.recorded, {})
-    found = _allowance(context, then, staying)
+    found = _allowance(context, then, active)
     after = found.kept + _refilled(context, found) + found.released
     excess = terms.excess(after) if terms.costs_more(now.recorded, after) else ""
     if not excess:

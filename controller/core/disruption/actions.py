@@ -144,7 +144,7 @@ def undo_refused_updates(outcomes: Outcomes) -> None:
         advance.refused_update(context, pool) for pool in context.fleet.pools if context.marks
     )
     names = {one.subject for one in refusals if one and not context.marks[one.subject].sent}
-    for member in (one for one in context.by_phase.staying if one.name in names):
+    for member in (one for one in context.by_phase.active if one.name in names):
         before = (member.fingerprint or "").rpartition(CHANGING)[0]
         if before and member.name not in {
             step.instance for step in outcomes.draft.steps if isinstance(step, Operate)

@@ -98,5 +98,5 @@ def begun(context: PlanningContext, reason: Reason) -> list[tuple[Member, Mark]]
     marks = present_marks(context)
     if not any(mark.reason is reason for mark in marks.values()):
         return []
-    found = ((one, marks.get(one.name)) for one in context.by_phase.staying)
+    found = ((one, marks.get(one.name)) for one in context.by_phase.active)
     return [(one, mark) for one, mark in found if mark and mark.reason is reason]

@@ -217,7 +217,7 @@ def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[
     long_ago = context.now - PROGRESS_DEADLINE
     return tuple(
         one.name
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.instance.tags.get(REPLACES) in kept
         and one.name not in handled
         and context.health[one.name] is not Answer.YES

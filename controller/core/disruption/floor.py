@@ -66,7 +66,7 @@ class Floor:
         availability = replace(count_serving(counted, present), desired=self.desired)
         self._availability = _with_unknown(availability, unknown)
         # VMs that this plan deletes, and those of removed pools, are members of the group until they are gone.
-        voters = (*context.by_phase.staying, *context.by_phase.outside)
+        voters = (*context.by_phase.active, *context.by_phase.outside)
         self._voters = voting_group(counted, voters) if context.fleet.quorum else None
         self._taken = [
             one.member

@@ -32,7 +32,7 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
     if not context.fleet.update.is_given:
         return
     marks = {one.name: mark for one, mark in begun(context, Reason.MAINTENANCE)}
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         mark, offered = marks.get(member.name), is_offered(context, member)
         if not (mark or offered) or member.adopted:
             continue
@@ -129,7 +129,7 @@ def _missing_voter(context: PlanningContext) -> Member | None:
     fleet = context.fleet
     if fleet.quorum is None or restarts_with_substitute(fleet):
         return None
-    for one in context.by_phase.staying:
+    for one in context.by_phase.active:
         is_down = context.health[one.name] is Answer.NO and one.name not in context.marks
         if disruption_blockers.is_off_on_purpose(context, one) or (
             is_down and context.now >= context.since(one) + grace_period(fleet)

@@ -191,7 +191,7 @@ def _end_others(outcomes: Outcomes) -> None:
     """End the marks whose reason no longer exists."""
     context = outcomes.context
     deleted = {one.name for one in outcomes.draft.deleted}
-    for member in (*context.by_phase.staying, *context.by_phase.outside) if context.marks else ():
+    for member in (*context.by_phase.active, *context.by_phase.outside) if context.marks else ():
         mark = present_marks(context).get(member.name)
         if mark and mark.reason is Reason.ASKED and member.name not in context.pools:
             # Its pool may only be lost in a merge.

@@ -119,7 +119,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     selection, fleet = select(context), context.fleet
     if fleet.identity or not (selection.active or selection.new):
         return {}
-    counted = (one for one in context.by_phase.staying if one.name not in context.lost)
+    counted = (one for one in context.by_phase.active if one.name not in context.lost)
     surplus = Counter(context.pools[one.name].name for one in counted)
     surplus -= Counter({pool.name: pool.replicas for pool in fleet.pools})
     room: Counter[str | None] = Counter(

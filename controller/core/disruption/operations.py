@@ -143,7 +143,7 @@ def _remaining(context: PlanningContext, operation: FleetOperation) -> list[Memb
     is_maintenance = operation.action is Action.PERFORM_MAINTENANCE
     found = (
         one
-        for one in (() if reach.is_complete else context.by_phase.staying)
+        for one in (() if reach.is_complete else context.by_phase.active)
         if reach.is_needed(serial_of(one.name) or 0)
         and _includes(operation, one)
         and (not is_maintenance or maintenance.is_offered(context, one))
@@ -175,7 +175,7 @@ def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
         # VMs that are missing may only be missing in the list.
         if done:
             entries[key] = entries[key].after(done, remaining)
-        elif not remaining and len(context.by_phase.staying) >= context.fleet.replicas:
+        elif not remaining and len(context.by_phase.active) >= context.fleet.replicas:
             entries[key] = Reach()
     # Other operations stay on record, so that undoing an edit neither repeats nor ends them.
     others = {

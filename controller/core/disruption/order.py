@@ -30,7 +30,7 @@ def in_order(
 
     If old VMs are deleted before new ones serve, those of one domain follow each other: only one may lack VMs at a time.
     """
-    left = context.domains(context.by_phase.staying)
+    left = context.domains(context.by_phase.active)
     groups: dict[tuple[int, ...], dict[str, list[Member]]] = {}
     for one in sorted(members, key=lambda one: one.name, reverse=True):
         group = groups.setdefault((*rank(one), state_rank(context, one)), {})

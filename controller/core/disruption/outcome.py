@@ -62,9 +62,9 @@ class Outcomes:
     @property
     def successors(self) -> dict[str | None, str]:
         """The VMs that were created in place of others, by the names of these."""
-        staying = self.context.by_phase.staying
+        active = self.context.by_phase.active
         return self.context.cached(
-            "successors", lambda _: {vm.instance.tags.get(REPLACES): vm.name for vm in staying}
+            "successors", lambda _: {vm.instance.tags.get(REPLACES): vm.name for vm in active}
         )
 
     def carry_out(self, state: DrainState) -> None:

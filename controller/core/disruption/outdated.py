@@ -92,7 +92,7 @@ def _has_substitute(context: PlanningContext, member: Member) -> bool:
     mark = context.marks.get(member.name)
     if mark is None or mark.reason is not Reason.DRIFTED or mark.action is not Action.REPLACE:
         return False
-    return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.staying)
+    return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.active)
 
 
 def _within_step(
@@ -160,7 +160,7 @@ def find_failed(context: PlanningContext) -> Iterator[Candidate]:
 def find_expired(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs that are older than ``update.expireAfterDays`` allows."""
     days = context.fleet.update.expire_after_days
-    for member in context.by_phase.staying if days else ():
+    for member in context.by_phase.active if days else ():
         end = expires_at(member, days or 0)
         if end and end <= context.now and not member.adopted:
             why = f"it is older than update.expireAfterDays ({days}) allows"

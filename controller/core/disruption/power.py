@@ -86,7 +86,7 @@ def _too_few(context: PlanningContext, member: Member) -> str:
     pool = context.pools[member.name]
     others = [
         one
-        for one in context.members_of(pool, context.by_phase.staying)
+        for one in context.members_of(pool, context.by_phase.active)
         if one.name != member.name and _serves(context, one)
     ]
     if not others:
@@ -111,7 +111,7 @@ def _serves(context: PlanningContext, member: Member) -> bool:
 
 
 def _majority_at_risk(context: PlanningContext, member: Member) -> str:
-    voters = (*context.by_phase.staying, *context.by_phase.outside)
+    voters = (*context.by_phase.active, *context.by_phase.outside)
     if context.fleet.quorum is None or member.name not in {one.name for one in voters}:
         return ""
     group = voting_group(context, voters)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context.planning_context import count_staying
+from controller.core.context.planning_context import count_active
 from controller.core.disruption import marks
 from controller.core.model.serials import member_name
 from controller.core.placement.network_preflight import backend_pools_in
@@ -95,7 +95,7 @@ def images_to_check(fleet: Fleet, observed: Observed) -> dict[str, Document]:
 def _images(fleet: Fleet, observed: Observed) -> Iterator[Document]:
     recorded, present = (
         read_progress(observed),
-        count_staying(fleet, observed, observed.observed_at),
+        count_active(fleet, observed, observed.observed_at),
     )
     has_marks = any(not mark.waits and not mark.is_by_person for mark in marks.read_marks(observed))
     for pool in fleet.pools:

@@ -77,9 +77,9 @@ def _continued(
 ) -> Iterator[Candidate]:
     every = [one for one, _ in marked]
     pool = context.pools[every[0].name]
-    lacking = pool.replicas - len(members.staying(context, pool)) + len(every)
+    lacking = pool.replicas - len(members.active(context, pool)) + len(every)
     # Without a surplus, the tag of a VM is from an earlier replacement that was not completed.
-    successors = context.by_phase.staying if lacking < len(every) else ()
+    successors = context.by_phase.active if lacking < len(every) else ()
     succeeded = {one.instance.tags.get(REPLACES) for one in successors}
     cells = _trial(context, pool, every) if lacking > 0 else []
     earlier: list[Member] = []
@@ -101,7 +101,7 @@ def _is_surplus(
 ) -> bool:
     """Whether it is still better to delete a marked VM than its substitute, after the ``earlier`` ones. The spec may have changed."""
     pool = context.pools[member.name]
-    present = [one for one in members.staying(context, pool) if one not in earlier]
+    present = [one for one in members.active(context, pool) if one not in earlier]
     if reason is Reason.SPOT_RETURN:
         regular = sum(one.instance.priority is Priority.REGULAR for one in present)
         is_wanted = context.fleet.rebalance is not None and context.fleet.rebalance.return_to_spot
@@ -115,7 +115,7 @@ def _is_surplus(
         return False
     own, every = (
         context.domains(present),
-        context.domains(context.by_phase.staying) - context.domains(earlier),
+        context.domains(context.by_phase.active) - context.domains(earlier),
     )
     old, new = context.domains([member]), context.domains([substitute])
     return _unevenness(context, own - old, every - old) < _unevenness(
@@ -125,7 +125,7 @@ def _is_surplus(
 
 def _new(context: PlanningContext, pool: Pool) -> Sequence[Candidate]:
     """Return the VMs of a pool to replace next, or why they wait."""
-    movable = [one for one in members.staying(context, pool) if not one.adopted]
+    movable = [one for one in members.active(context, pool) if not one.adopted]
     outside = [one for one in movable if _is_outside(context, one)]
     waiting: list[Candidate] = []
     for reason, chosen, is_urgent in (
@@ -186,8 +186,8 @@ def _skew(context: PlanningContext, counts: Counter[str]) -> int:
 def _too_many(context: PlanningContext, pool: Pool, movable: Sequence[Member]) -> Iterator[Member]:
     """Yield VMs of the fullest domains, as long as the skew of the pool or of the fleet is above ``maxSkew``."""
     own, every = (
-        context.domains(members.staying(context, pool)),
-        context.domains(context.by_phase.staying),
+        context.domains(members.active(context, pool)),
+        context.domains(context.by_phase.active),
     )
     limit, layout = context.fleet.placement.max_skew, _layout(context)
     if max(_skew(context, own), _skew(context, every)) <= limit:
@@ -227,7 +227,7 @@ def _regular_surplus(
     ):
         return iter(())
     present = sum(
-        one.instance.priority is Priority.REGULAR for one in members.staying(context, pool)
+        one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
     )
     surplus = present - spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR]
     regular = [one for one in movable if one.instance.priority is Priority.REGULAR]
@@ -237,11 +237,11 @@ def _regular_surplus(
 def _cooldown(context: PlanningContext, *, is_urgent: bool) -> Blocked | None:
     """Return why the fleet is not calm enough. VMs leave an excluded zone without waiting for the cooldown."""
     by_phase, fleet = context.by_phase, context.fleet
-    is_complete = all(len(members.staying(context, one)) == one.replicas for one in fleet.pools)
+    is_complete = all(len(members.active(context, one)) == one.replicas for one in fleet.pools)
     if by_phase.creating or by_phase.deleting or not is_complete or fleet.rebalance is None:
         return _CHANGING
     # Scale-outs and evictions leave a new VM without this tag.
-    new = (one for one in by_phase.staying if REPLACES not in one.instance.tags and not is_urgent)
+    new = (one for one in by_phase.active if REPLACES not in one.instance.tags and not is_urgent)
     changes = [read_pace(context.observed).refused_at, *(one.instance.created_at for one in new)]
     last = max(filter(None, changes), default=None)
     until = (
@@ -275,8 +275,8 @@ def _is_better(
     move = Counter(cell.domain for cell in cells)
     move.subtract(context.domains(chosen))
     own, every = (
-        context.domains(members.staying(context, pool)),
-        context.domains(context.by_phase.staying),
+        context.domains(members.active(context, pool)),
+        context.domains(context.by_phase.active),
     )
     if reason is Reason.SPOT_RETURN:
         limit = context.fleet.placement.max_skew
@@ -302,7 +302,7 @@ def _is_better(
 
 def _lacking_regular(context: PlanningContext, pool: Pool) -> int:
     present = sum(
-        one.instance.priority is Priority.REGULAR for one in members.staying(context, pool)
+        one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
     )
     return max(0, spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR] - present)
 
@@ -314,7 +314,7 @@ def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell)
     if _is_outside(context, member):
         return True
     own, domain = (
-        context.domains(members.staying(context, context.pools[member.name])),
+        context.domains(members.active(context, context.pools[member.name])),
         context.topology.domain_of(member),
     )
     layout = _layout(context)
@@ -332,7 +332,7 @@ def _trial(context: PlanningContext, pool: Pool, chosen: Sequence[Member]) -> li
     )
     trial = context.with_decisions(decisions)
     changes = scaling.scale(
-        trial, [one for one in context.by_phase.staying if one.name not in names]
+        trial, [one for one in context.by_phase.active if one.name not in names]
     )
     placed = (change.placed for change in changes if change.pool is pool and change.placed)
     return [choice.cell for one in placed for choice in one.choices]

@@ -102,7 +102,7 @@ def _needing_successor(
     context: PlanningContext, pool: Pool, replaced: Mapping[str, Reason]
 ) -> Iterator[Member]:
     """Yield as many of the replaced VMs as the pool lacks without them, first those without a successor."""
-    members = context.members_of(pool, context.by_phase.staying)
+    members = context.members_of(pool, context.by_phase.active)
     succeeded = {one.instance.tags.get(REPLACES) for one in members}
     old = [one for one in members if one.name in replaced]
     lacking = max(0, pool.replicas - (len(members) - len(old)))

@@ -222,7 +222,7 @@ def _leaves_gap(context: PlanningContext, one: Candidate) -> bool:
 
 def _with_surplus(context: PlanningContext, pool: Pool) -> tuple[Mapping[str, int], int]:
     """Count the VMs of a pool by domain, and in the fullest one from which a scale-in can delete one; 0 if it cannot."""
-    members = context.members_of(pool, context.by_phase.staying)
+    members = context.members_of(pool, context.by_phase.active)
     counts = Counter(context.topology.domain_of(one) for one in members)
     if sum(context.health[one.name] is Answer.YES for one in members) <= pool.replicas:
         return counts, 0

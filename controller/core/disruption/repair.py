@@ -42,7 +42,7 @@ def find_unhealthy(context: PlanningContext) -> Iterator[Candidate]:
         return
     marks = {one.name: mark for one, mark in begun(context, Reason.UNHEALTHY)}
     in_rollout = _left_to_rollouts(context)
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         mark = marks.get(member.name)
         if mark is None and context.health[member.name] is not Answer.NO:
             continue
@@ -60,7 +60,7 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
     if repair is None or Action.RESTART not in repair.actions:
         return
     marks = present_marks(context)
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         mark = marks.get(member.name)
         own = mark if mark and mark.reason is Reason.STOPPED else None
         if member.instance.power_state is not PowerState.STOPPED or member.adopted:

@@ -49,7 +49,7 @@ _LAST_OLD = "it is the last VM with the earlier template, and is kept until the 
 
 def advance_work(
     outcomes: Outcomes,
-    staying: Sequence[Member],
+    active: Sequence[Member],
     needed_approval: Callable[[PlanDraft], Approval | None],
 ) -> None:
     """Decide about each VM whose mark was observed."""
@@ -58,7 +58,7 @@ def advance_work(
     works = [one for one in marking.select(context).active if one.member.name not in deleted]
     if not works:
         return
-    present = [one for one in staying if one.name not in deleted]
+    present = [one for one in active if one.name not in deleted]
     unapproved = _unapproved(context, draft, works, present, needed_approval)
     # VMs that are out of service are counted before any other is taken out.
     works.sort(key=lambda one: (not is_committed(one.mark), not one.mark.restoring))
@@ -293,7 +293,7 @@ def _inferred_left(context: PlanningContext, draft: PlanDraft) -> int:
     """Return how many more VMs this plan may delete because of their state."""
     guards = context.fleet.limits
     if limits.overridden(guards, "maxDelete", context.now):
-        return len(context.by_phase.staying)
+        return len(context.by_phase.active)
     deletes = (step for step in draft.steps if isinstance(step, Delete) and step.inferred)
     return limits.inferred_cap(guards, context.size) - sum(len(one.victims) for one in deletes)
 

@@ -76,7 +76,7 @@ def _order(context: PlanningContext, name: str) -> tuple[bool, bool]:
 
 def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
     """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back."""
-    staying = [one.name for one in context.by_phase.staying if one.name not in leaving]
+    staying = [one.name for one in context.by_phase.active if one.name not in leaving]
     drained = {name for name, mark in context.marks.items() if mark.has_no_traffic}
     serving: Counter[str | None] = Counter()
     returning: set[str | None] = set()

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs in ``identity.lostZones``. A person has asked for their replacement, so no outage or window delays it."""
     identity = context.fleet.identity
-    for member in context.by_phase.staying if identity and identity.lost_zones else ():
+    for member in context.by_phase.active if identity and identity.lost_zones else ():
         zone = member.instance.zone
         if identity and zone in identity.lost_zones:
             found = Candidate(member, Reason.ASKED, f"identity.lostZones names zone {zone}")

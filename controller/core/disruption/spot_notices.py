@@ -53,7 +53,7 @@ def find_noticed(context: PlanningContext) -> Iterator[Candidate]:
     notices = context.observed.notices
     marked = {one.name: mark for one, mark in begun(context, Reason.EVICTION_NOTICE)}
     surplus, early = context.surplus(), []
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         kind = notices.by_vm.get(member.instance.unique_id or "") if notices else None
         mark = marked.get(member.name)
         if not (kind or mark) or refusal(context.fleet, member):
@@ -76,20 +76,20 @@ def _can_be_replaced(context: PlanningContext, member: Member, *, is_imminent: b
     pool = context.pools[member.name]
     if is_imminent:
         return not is_switched_off(context, pool)
-    present, replaced = context.cached((_staying, pool.name), lambda facts: _staying(facts, pool))
+    present, replaced = context.cached((_active, pool.name), lambda facts: _active(facts, pool))
     if context.fleet.scale_in.deallocates and len(present - replaced) > pool.replicas:
         # The lower count would let it be deleted before its successor has served.
         return any(
             one.instance.tags.get(REPLACES) == member.name
             and context.serving[one.name] is Answer.YES
-            for one in (context.by_phase.staying if member.name in replaced else ())
+            for one in (context.by_phase.active if member.name in replaced else ())
         )
     return member.name in replaced or budget_of(context.fleet, pool).surge > 0
 
 
-def _staying(context: PlanningContext, pool: Pool) -> tuple[set[str], set[str]]:
+def _active(context: PlanningContext, pool: Pool) -> tuple[set[str], set[str]]:
     """Return the names of the VMs of a pool, and of those for which they were created."""
-    members = context.members_of(pool, context.by_phase.staying)
+    members = context.members_of(pool, context.by_phase.active)
     return {one.name for one in members}, {one.instance.tags.get(REPLACES, "") for one in members}
 
 

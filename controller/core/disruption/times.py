@@ -52,8 +52,8 @@ def _ended_notices(context: PlanningContext, marks: Sequence[Mark]) -> int:
     if not ended:
         return 0
     reasons = {one.key: one.reason for one in marks}
-    staying = (key_of(one) for one in context.by_phase.staying)
-    ended -= {key for key in staying if reasons.get(key) in {None, Reason.DRAIN_ENDED}}
+    active = (key_of(one) for one in context.by_phase.active)
+    ended -= {key for key in active if reasons.get(key) in {None, Reason.DRAIN_ENDED}}
     return sum(reasons.get(key) is not Reason.EVICTION_NOTICE for key in ended)
 
 
@@ -83,7 +83,7 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
     """Yield the VMs with a serial number that are down, although nobody wants that."""
     grows = context.fleet.grows_after_zone_loss
     in_outage = {member.name for member in outage.down_members(context)} if grows else set()
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         is_down = classify(member.instance, context.now) in _DOWN or member.name in in_outage
         if not is_down or member.adopted or is_off_on_purpose(context, member):
             continue

@@ -55,7 +55,7 @@ def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
     """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
 
     def find(facts: PlanningContext) -> bool:
-        members = facts.members_of(pool, facts.by_phase.staying)
+        members = facts.members_of(pool, facts.by_phase.active)
         return any(found.instance.tags.get(tags.REPLACES) in facts.pools for found in members)
 
     return context.cached((has_substitutes, pool.name), find)

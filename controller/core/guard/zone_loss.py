@@ -25,7 +25,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     creates = [step for step in plan.creates if step.reason is Reason.ZONE_LOSS]
     if not creates:
         return
-    members = _staying(observed)
+    members = _active(observed)
     latest = {old: members[new] for new, old in sorted(_substitutes(members).items())}
     covered = {old for old, substitute in latest.items() if not _is_down(substitute, observed)}
     for step in creates:
@@ -46,7 +46,7 @@ def surplus(fleet: Fleet, observed: Observed, plan: Plan) -> Counter[str]:
     """Return by how many VMs each pool may exceed its replicas: by those that have a substitute, or have run and may not serve."""
     if not (fleet.grows_after_zone_loss and plan.creates):
         return Counter()
-    members = _staying(observed)
+    members = _active(observed)
     names = set(_substitutes(members).values())
     names.update(name for name, one in members.items() if _is_down(one, observed))
     # Of several substitutes for one VM, the later ones were created for the earlier ones.
@@ -63,12 +63,12 @@ def without_approval(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     """Count the deleted substitutes whose VMs serve again and stay."""
     if not (fleet.grows_after_zone_loss and plan.deletes):
         return 0
-    members, victims = _staying(observed), set(plan.victims)
+    members, victims = _active(observed), set(plan.victims)
     originals = {old for new, old in _substitutes(members).items() if new in victims} - victims
     return sum(_serves(members[name], observed) for name in originals)
 
 
-def _staying(observed: Observed) -> dict[str, Member]:
+def _active(observed: Observed) -> dict[str, Member]:
     now = observed.observed_at
     return {one.name: one for one in observed.owned if classify(one.instance, now) not in LEAVING}
 

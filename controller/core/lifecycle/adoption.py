@@ -38,7 +38,7 @@ def adopt(context: PlanningContext, draft: PlanDraft) -> None:
 
 def remove_surplus_tags(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM that was adopted into a full pool, once the pool no longer has too many VMs."""
-    tagged = [one for one in context.by_phase.staying if one.owned and SURPLUS in one.instance.tags]
+    tagged = [one for one in context.by_phase.active if one.owned and SURPLUS in one.instance.tags]
     if not tagged:
         return
     # A list that lacks VMs shows room that the pool does not have.

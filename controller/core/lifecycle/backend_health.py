@@ -328,7 +328,7 @@ def unreached(context: PlanningContext) -> frozenset[str]:
     """Return the VMs of an abandoned template or migration that get no traffic, so that they cannot stand in for others."""
     memory = context.memory.companions
     names = memory.unreached if memory else frozenset()
-    return names and names.intersection(one.name for one in context.by_phase.staying)
+    return names and names.intersection(one.name for one in context.by_phase.active)
 
 
 def _is_abandoned(observed: Observed, member: Member, progress: Progress | None) -> bool:

@@ -56,7 +56,7 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     compared: dict[tuple[int, int], tuple[FieldDrift, ...]] = {}
     matching: dict[tuple[int, int], bool] = {}
     sizes = {pool.name: {one.name.lower() for one in pool.sizes} for pool in context.fleet.pools}
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         pool = context.pools[member.name]
         fields = _model(pool, member, compared, matching)
         if fields and context.fleet.identity and context.fleet.identity.keeps_disks:

@@ -138,11 +138,11 @@ def failure_of(instance: Instance) -> Failure | None:
 
 
 def concerned(context: PlanningContext) -> Sequence[Member]:
-    """Return the staying VMs, except those that certainly neither have nor need an extension."""
-    staying = context.by_phase.staying
+    """Return the active VMs, except those that certainly neither have nor need an extension."""
+    active = context.by_phase.active
     if any(map(template_extensions, context.fleet.pools)):
-        return staying
-    return [one for one in staying if one.instance.extensions or one.template]
+        return active
+    return [one for one in active if one.instance.extensions or one.template]
 
 
 def install(context: PlanningContext, draft: PlanDraft) -> None:

@@ -60,14 +60,14 @@ class FailedRemoval:
         steps: Deletions, and holds for VMs that were all deallocated at once.
         deleted: VMs that the steps delete.
         counted: VMs that may still run, so that they are not replaced, and those that the scale-in deletes.
-        remains: VMs that are kept and certainly off. They are replaced.
+        undeleted_failures: VMs that are kept and certainly off. They are replaced.
         blocked: Why each of the kept VMs is not deleted.
     """
 
     steps: tuple[Delete | Tag, ...]
     deleted: tuple[Member, ...]
     counted: tuple[Member, ...]
-    remains: tuple[Member, ...]
+    undeleted_failures: tuple[Member, ...]
     blocked: tuple[Blocked, ...]
 
 
@@ -77,8 +77,8 @@ def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
     draft.add_steps(removal.steps)
     draft.blocked += removal.blocked
     draft.deleted += removal.deleted
-    draft.active = sorted(context.by_phase.staying + removal.counted, key=lambda vm: vm.name)
-    draft.decisions = replace(draft.decisions, remains=removal.remains)
+    draft.active = sorted(context.by_phase.active + removal.counted, key=lambda vm: vm.name)
+    draft.decisions = replace(draft.decisions, undeleted_failures=removal.undeleted_failures)
 
 
 def remove(context: PlanningContext) -> FailedRemoval:
@@ -86,11 +86,11 @@ def remove(context: PlanningContext) -> FailedRemoval:
     if not context.by_phase.failed:
         return FailedRemoval((), (), (), (), ())
     switched_off = _is_switched_off(context)
-    is_complete = not any(is_being_stopped(one.instance) for one in context.by_phase.staying)
+    is_complete = not any(is_being_stopped(one.instance) for one in context.by_phase.active)
     room = limits.inferred_cap(context.fleet.limits, context.size)
     deleted: list[Member] = []
     counted: list[Member] = []
-    remains: list[Member] = []
+    undeleted_failures: list[Member] = []
     held: list[Member] = []
     blocked: list[Blocked] = []
     for member in context.by_phase.failed:
@@ -107,24 +107,24 @@ def remove(context: PlanningContext) -> FailedRemoval:
             deleted.append(member)
             continue
         is_off = is_surely_off(member.instance, context.now)
-        (remains if is_off else counted).append(member)
+        (undeleted_failures if is_off else counted).append(member)
         # It is replaced, so the fleet matches its spec without the deletion.
         blocked.append(replace(blocker, optional=is_off))
     return FailedRemoval(
         steps=(*_holds(context, held), *_steps(context, deleted)),
         deleted=tuple(deleted),
         counted=tuple(counted),
-        remains=(*remains, *held),
+        undeleted_failures=(*undeleted_failures, *held),
         blocked=tuple(blocked),
     )
 
 
 def explain_lack_of_room(context: PlanningContext, draft: PlanDraft) -> None:
     """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
-    if not context.decisions.remains or not early_deletion.lacks_room(draft.blocked):
+    if not context.decisions.undeleted_failures or not early_deletion.lacks_room(draft.blocked):
         return
     ends = dict(_ends_of_holds(context, draft))
-    held = [member for member in context.decisions.remains if member.name in ends]
+    held = [member for member in context.decisions.undeleted_failures if member.name in ends]
     if not held or not scaling.makes_room(context, draft.active, held):
         return
     advice = (
@@ -141,7 +141,7 @@ def explain_lack_of_room(context: PlanningContext, draft: PlanDraft) -> None:
 
 def _ends_of_holds(context: PlanningContext, draft: PlanDraft) -> Iterator[tuple[str, datetime]]:
     """Yield the name of each deallocated VM that Evenkeel holds after this plan, and until when."""
-    for member in context.decisions.remains:
+    for member in context.decisions.undeleted_failures:
         until = member.hold.until if member.hold else None
         if _has_our_hold(member) and until and until > context.now:
             yield member.name, until
@@ -155,11 +155,11 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
 
     While there are too many VMs, the holds have to stay: the scale-in must delete the replacements.
     """
-    staying, ref = context.by_phase.staying, context.fleet.ref
-    held = [one for one in staying if one.hold and _has_our_hold(one)]
+    active, ref = context.by_phase.active, context.fleet.ref
+    held = [one for one in active if one.hold and _has_our_hold(one)]
     if not held:
         return
-    present = Counter(context.pools[one.name].name for one in staying)
+    present = Counter(context.pools[one.name].name for one in active)
     as_desired = {pool.name for pool in context.fleet.pools if present[pool.name] <= pool.replicas}
     for member in held:
         is_over = context.pools[member.name].name in as_desired or context.blockers.may_delete(
@@ -191,7 +191,7 @@ def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
 def _is_switched_off(context: PlanningContext) -> bool:
     """Whether all VMs of a fleet are off, and at least ``SWITCHED_OFF_TOGETHER`` of them look evicted."""
     phases = [classify(one.instance, context.now) for one in context.by_phase.live]
-    stopping = sum(is_being_stopped(one.instance) for one in context.by_phase.staying)
+    stopping = sum(is_being_stopped(one.instance) for one in context.by_phase.active)
     together = phases.count(Phase.EVICTED) + stopping
     return together >= SWITCHED_OFF_TOGETHER and set(phases) <= _OFF
 
@@ -273,7 +273,7 @@ def _other_without_power_state(context: PlanningContext, failed_member: Member) 
     domain = context.topology.domain_of(failed_member)
     others = (
         one.name
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and one.instance.power_state is PowerState.UNKNOWN
         and context.topology.domain_of(one) == domain

@@ -48,7 +48,7 @@ def creations(
     for pool, choices in placed:
         replaced = [
             member
-            for member in (*deleted, *context.decisions.remains)
+            for member in (*deleted, *context.decisions.undeleted_failures)
             if context.pools[member.name] is pool and member.name in failed
         ]
         marked = _without_successor(context, pool)
@@ -108,7 +108,7 @@ def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
     """Return how many more VMs of a pool are being replaced than were created in place of one that still exists."""
     if not context.decisions.replacing:
         return 0
-    members = context.members_of(pool, context.by_phase.staying)
+    members = context.members_of(pool, context.by_phase.active)
     names = {member.name for member in members}
     substitutes = sum(member.instance.tags.get(REPLACES) in names for member in members)
     return max(0, len(names & context.decisions.replacing.keys()) - substitutes)
@@ -118,12 +118,12 @@ def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
     """Return the VMs that are being replaced and for which no other was created yet."""
     # If a substitute is replaced too, the new VM must name the VM that waits for it.
     remaining = (
-        one for one in context.by_phase.staying if one.name not in context.decisions.replacing
+        one for one in context.by_phase.active if one.name not in context.decisions.replacing
     )
     replaced = {member.instance.tags.get(REPLACES) for member in remaining}
     return [
         member
-        for member in context.members_of(pool, context.by_phase.staying)
+        for member in context.members_of(pool, context.by_phase.active)
         if member.name in context.decisions.replacing and member.name not in replaced
     ]
 

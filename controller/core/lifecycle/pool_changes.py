@@ -35,7 +35,7 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM that stays and whose tag does not name its pool."""
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
     steps: list[Tag] = []
-    for member in (*context.by_phase.staying, *context.by_phase.failed):
+    for member in (*context.by_phase.active, *context.by_phase.failed):
         pool = context.pools[member.name].name
         if (member.pool or "") == pool or member.name in deleted:
             continue
@@ -69,7 +69,7 @@ def remove_members(
     first = {one.name for one in early()} if may_be_early else set()
     kept = _substitutes(context, lacking.total(), first)
     deleted = {one.name for one in draft.deleted}
-    present = (*context.by_phase.staying, *context.by_phase.outside)
+    present = (*context.by_phase.active, *context.by_phase.outside)
     voters = voting_group(context, [one for one in present if one.name not in deleted])
     victims: list[Victim] = []
     requested, for_quarantine = read_entries(context.observed), []
@@ -135,6 +135,6 @@ def _lacking(context: PlanningContext) -> Counter[str]:
     desired = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
     return desired - Counter(
         context.pools[member.name].name
-        for member in context.by_phase.staying
+        for member in context.by_phase.active
         if context.serving[member.name] is Answer.YES
     )

@@ -74,7 +74,7 @@ def _as_confirmed(context: PlanningContext, health: Mapping[str, Answer]) -> Map
 
 def _being_changed(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
     """Yield the VMs that may not serve although they seem to. Only replacements and rollouts take that into account."""
-    for one in context.by_phase.staying if context.fleet.update.is_given or context.marks else ():
+    for one in context.by_phase.active if context.fleet.update.is_given or context.marks else ():
         if health[one.name] is Answer.YES and marks.hides_health(one.instance):
             yield one.name
 
@@ -112,7 +112,7 @@ def _without_probe(context: PlanningContext) -> Iterator[str]:
     if not context.fleet.update.is_given:
         return
     probed: set[str] = set()
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         pool = context.pools[member.name]
         if member.adopted:
             continue

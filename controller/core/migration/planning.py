@@ -148,7 +148,7 @@ def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     busy.update(unproven_for_migration(context))
     return sum(
         context.serving[one.name] is Answer.YES and one.name not in busy
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
     )
 
 
@@ -160,7 +160,7 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
         return _Work({})
     if direction is Direction.BACK and not state.obstacle:
         # VMs that the scale-in drains still count for the surge.
-        present = sum(context.health[one.name] is Answer.YES for one in context.by_phase.staying)
+        present = sum(context.health[one.name] is Answer.YES for one in context.by_phase.active)
         return _back(state, marked, present)
     stop = state.obstacle or suspension.block(state.fleet, Process.DELETE, state.now)
     if not (stop or state.fleet.replicas) and any(map(is_on, state.vms)):

@@ -44,21 +44,21 @@ def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict
         key=lambda one: (serves(one.instance, now) is Answer.NO, one.name),
     )
     assignment = _Assignment(fleet, tagged, members, now)
-    staying = [one for one in others if _is_staying(one, now)]
-    free = [one for one in staying if _is_free(one)]
+    active = [one for one in others if _is_active(one, now)]
+    free = [one for one in active if _is_free(one)]
     # They count in any case, so VMs of removed pools get only the places that are left.
     assignment.fill(free, _has_template)
     assignment.fill(free, assignment.may_replace)
     assignment.fill(free, lambda _pool, _member: True)
     for member in free:
         assignment.add_anyway(member)
-    assignment.fill(staying, assignment.may_continue)
-    assignment.fill(staying, assignment.may_replace)
+    assignment.fill(active, assignment.may_continue)
+    assignment.fill(active, assignment.may_replace)
     for member in others:
         if _is_free(member):
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
-            assignment.follow(member, staying)
+            assignment.follow(member, active)
     return assignment.pools
 
 
@@ -137,7 +137,7 @@ def _counts(member: Member, now: datetime) -> bool:
     return not is_deleting and not is_surely_off(member.instance, now)
 
 
-def _is_staying(member: Member, now: datetime) -> bool:
+def _is_active(member: Member, now: datetime) -> bool:
     return classify(member.instance, now) not in {Phase.DELETING, *FAILED_OR_EVICTED}
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
-from controller.core.context.planning_context import count_staying
+from controller.core.context.planning_context import count_active
 from controller.core.disruption.marks import read_marks
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import nat_ports
@@ -59,14 +59,14 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
     if is_observe_only(fleet) or fleet.absent:
         return None
     fleet = with_counts(fleet, observed)
-    staying = count_staying(fleet, observed, now)
-    needs = [needs_of(pool) for pool in fleet.pools if staying[pool.name] < pool.replicas]
+    active = count_active(fleet, observed, now)
+    needs = [needs_of(pool) for pool in fleet.pools if active[pool.name] < pool.replicas]
     # The VM of a slot is deleted before its successor is created.
     if fleet.identity and (read_marks(observed) or nat_ports.may_surge(fleet, observed)):
         needs = [needs_of(pool) for pool in fleet.pools]
     subnets = dict.fromkeys(subnet for one in needs for subnet in one.subnets)
     for pool in fleet.pools:
-        if pool.subnets[1:] and _may_create(fleet, observed, pool, staying[pool.name]):
+        if pool.subnets[1:] and _may_create(fleet, observed, pool, active[pool.name]):
             subnets |= dict.fromkeys(pool.subnets)
             needs.append(needs_of(pool))
     if nat_ports.may_surge(fleet, observed):
@@ -75,10 +75,10 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
     return NetworkQuestion(tuple(subnets), tuple(pools)) if subnets or pools else None
 
 
-def _may_create(fleet: Fleet, observed: Observed, pool: Pool, staying: int) -> bool:
+def _may_create(fleet: Fleet, observed: Observed, pool: Pool, active: int) -> bool:
     """Whether a pool may get a VM: a missing one, a substitute, or one for its warm pool."""
     is_warm = pool.autoscale is not None and pool.autoscale.warm_members > 0
-    return staying < pool.replicas or is_warm or nat_ports.may_surge(fleet, observed)
+    return active < pool.replicas or is_warm or nat_ports.may_surge(fleet, observed)
 
 
 def usable_spares(pool: Pool, facts: NetworkFacts) -> list[str]:

@@ -113,7 +113,7 @@ def choose(context: PlanningContext, draft: PlanDraft) -> None:
         addresses.add_vms(pool, 1)
     # VMs that have to wait, as for quota, will need their addresses too.
     for pool in context.fleet.pools:
-        present = len(context.members_of(pool, context.by_phase.staying))
+        present = len(context.members_of(pool, context.by_phase.active))
         planned = sum(one.pool == pool.name for one in creates.values())
         if not pool.subnets[1:]:
             addresses.add_vms(pool, max(0, pool.replicas - present - planned))

@@ -53,7 +53,7 @@ def creation_limit(context: PlanningContext) -> tuple[int, Blocked] | None:
     """
     if not context.fleet.admit_hook:
         return None
-    present = (*context.by_phase.staying, *context.by_phase.outside)
+    present = (*context.by_phase.active, *context.by_phase.outside)
     joining = [one.name for one in context.by_phase.creating]
     joining += [one.name for one in present if admitted.is_joining(context, one)]
     # Those that join have no vote yet: one voter and a new VM have not lost their majority.

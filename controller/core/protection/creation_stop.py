@@ -57,5 +57,7 @@ def overshoot_words(context: PlanningContext) -> str:
 
 
 def _failed_creations(context: PlanningContext) -> int:
-    phases = [classify(member.instance, context.now) for member in context.decisions.remains]
+    phases = [
+        classify(member.instance, context.now) for member in context.decisions.undeleted_failures
+    ]
     return phases.count(Phase.FAILED_CREATE)

@@ -40,7 +40,7 @@ PERIOD = timedelta(minutes=30)
 _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
-_NOT_STAYING = frozenset({Phase.DELETING, *FAILED_OR_EVICTED})
+_NOT_ACTIVE = frozenset({Phase.DELETING, *FAILED_OR_EVICTED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,16 +178,16 @@ def _vms(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
 
 
 def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
-    return len(_staying(fleet, observed, now))
+    return len(_active(fleet, observed, now))
 
 
-def _staying(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
+def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
     """A Spot VM that a scale-in has deallocated looks like an evicted one."""
     warm = {one.name for one in observed.warm}
     return [
         one
         for one in _vms(fleet, observed)
-        if one.name in warm or classify(one.instance, now) not in _NOT_STAYING
+        if one.name in warm or classify(one.instance, now) not in _NOT_ACTIVE
     ]
 
 
@@ -199,20 +199,20 @@ def _count_replaced(observed: Observed, now: datetime) -> int:
     }
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
     return sum(
-        one.name in replaced and classify(one.instance, now) not in _NOT_STAYING
+        one.name in replaced and classify(one.instance, now) not in _NOT_ACTIVE
         for one in observed.owned
     )
 
 
 def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:
     """Count the VMs of removed pools, and those of other pools that are protected until a person changes something."""
-    staying = _staying(fleet, observed, now)
+    active = _active(fleet, observed, now)
     pools = assign_pools(fleet, observed.owned, now)
-    in_pools = [one.name for one in staying if fleet.absent or one.name in pools]
+    in_pools = [one.name for one in active if fleet.absent or one.name in pools]
     serials = read_open_serials(fleet, observed)
     blockers = find_deletion_blockers(fleet, observed, serials, now).by_name
     protected = sum(name in blockers and blockers[name].reason in _LASTING for name in in_pools)
-    return len(staying) - len(in_pools), protected
+    return len(active) - len(in_pools), protected
 
 
 def _tags(observed: Observed) -> Mapping[str, str]:

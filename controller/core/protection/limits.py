@@ -55,7 +55,7 @@ def overridden(limits: Limits, guard: str, now: datetime) -> bool:
 
 def is_meltdown(fleet: Fleet, by_phase: MembersByPhase) -> bool:
     """Whether the share of unhealthy VMs exceeds ``unhealthy_percent``, so the cause is not a single VM."""
-    members = len(by_phase.staying)
+    members = len(by_phase.active)
     tolerated = -(-members * fleet.limits.unhealthy_percent // 100)
     return len(by_phase.unhealthy) > tolerated
 
@@ -78,5 +78,5 @@ def meltdown_note(context: PlanningContext) -> str:
 
 def unhealthy_words(context: PlanningContext) -> str:
     """``3 of 9 VMs are unhealthy``."""
-    unhealthy, members = len(context.by_phase.unhealthy), len(context.by_phase.staying)
+    unhealthy, members = len(context.by_phase.unhealthy), len(context.by_phase.active)
     return f"{unhealthy} of {members} VMs are unhealthy"

@@ -78,7 +78,7 @@ def _is_settling(context: PlanningContext, draft: PlanDraft) -> bool:
 
 
 def _is_stopping(context: PlanningContext) -> bool:
-    unusual = (member for member in context.by_phase.staying if not member.is_normal)
+    unusual = (member for member in context.by_phase.active if not member.is_normal)
     return any(is_being_stopped(member.instance) for member in unusual)
 
 

@@ -52,7 +52,7 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     is_settled = before.state in {State.IDLE, State.DONE} or not started.is_new
     if (
         is_settled
-        and members.staying(context, pool)
+        and members.active(context, pool)
         and not members.outdated(context, pool, started)
     ):
         return replace(started, state=State.DONE, step=passed, is_new=False)
@@ -66,7 +66,7 @@ def _created_by(context: PlanningContext, pool: Pool, undone: Progress) -> list[
     version = versions.find_version(context.observed.versions, undone.target)
     if version is None or undone.state is not State.ROLLED_BACK:
         return []
-    found = (one for one in members.staying(context, pool) if members.is_updated(version, one))
+    found = (one for one in members.active(context, pool) if members.is_updated(version, one))
     return [serial for one in found if (serial := serial_of(one.name))]
 
 
@@ -88,7 +88,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
     proven, previous = (
         versions.find_version(context.observed.versions, one) for one in (good, before.target)
     )
-    following, present = context.open_serials.serials.next, members.staying(context, pool)
+    following, present = context.open_serials.serials.next, members.active(context, pool)
     # An edit of the sizes alone neither proves the template nor ends its trial.
     same_template = previous is not None and created_from(
         pool.template, previous.template.fingerprint
@@ -134,7 +134,7 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
 
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return the serial number below which VMs can have a template that no rollout has given them."""
-    if not any(one.template is None and not one.adopted for one in members.staying(context, pool)):
+    if not any(one.template is None and not one.adopted for one in members.active(context, pool)):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before
 
@@ -157,7 +157,7 @@ def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tup
 def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress) -> Counter[str]:
     """Count the serving VMs by the digest of each known template and sizes."""
     serving = [
-        one for one in members.staying(context, pool) if context.health[one.name] is Answer.YES
+        one for one in members.active(context, pool) if context.health[one.name] is Answer.YES
     ]
     found: Counter[str] = Counter()
     for version in context.observed.versions:
@@ -176,7 +176,7 @@ def _of_former_name(
 
     With another template, it may be a new pool that got the VMs of a removed one only because of their size.
     """
-    names = Counter(one.pool or "" for one in members.staying(context, pool))
+    names = Counter(one.pool or "" for one in members.active(context, pool))
     former = (known.get(key_of_pool(name)) for name, _ in names.most_common())
     found = next(
         (

@@ -107,7 +107,7 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:
-    is_empty = not members.staying(context, pool)
+    is_empty = not members.active(context, pool)
     is_own = progress.is_followed and progress.state is not State.DONE
     has_not_begun = (
         is_own

@@ -46,7 +46,7 @@ def update_tags(context: PlanningContext, draft: PlanDraft) -> None:
         Tag(
             one.name, wanted, Reason.DRIFTED, f"its tags differ from spec.tags: {', '.join(wanted)}"
         )
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.name not in excluded
         and (wanted := differing_tags(fleet, one))
         and may_tag(context, one)

@@ -11,6 +11,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
 from controller.core.rollout import versions
 from controller.core.rollout.progress import State
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -64,10 +65,10 @@ def wanted_version(context: PlanningContext, pool: Pool, progress: Progress) -> 
     return versions.version_of(pool)
 
 
-def staying(context: PlanningContext, pool: Pool) -> Sequence[Member]:
+def active(context: PlanningContext, pool: Pool) -> Sequence[Member]:
     """Return the VMs of a pool that are neither being deleted nor have failed or been evicted."""
     return context.cached(
-        (staying, pool.name), lambda facts: facts.members_of(pool, facts.by_phase.staying)
+        (active, pool.name), lambda facts: facts.members_of(pool, facts.by_phase.active)
     )
 
 
@@ -75,7 +76,7 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
     """Return the VMs of a pool that the rollout, or the rollback, changes."""
 
     def find(facts: PlanningContext) -> Sequence[Member]:
-        wanted, members = wanted_version(facts, pool, progress), staying(facts, pool)
+        wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
         if wanted is None:
             return [
                 member
@@ -137,7 +138,7 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
     """Return the VMs of a pool that surely have the template and sizes that they should have."""
 
     def find(facts: PlanningContext) -> Sequence[Member]:
-        wanted, members = wanted_version(facts, pool, progress), staying(facts, pool)
+        wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
         return [
             member
             for member in members
@@ -173,3 +174,7 @@ def may_have_broken_template(member: Member, now: datetime) -> bool:
 def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
     """Return what decides which VMs are outdated, as a key for cached results."""
     return pool.name, progress.oldest, progress.state, progress.good, progress.changes_image
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

@@ -45,7 +45,7 @@ def half_down(context: PlanningContext) -> frozenset[str]:
     ]
     if not found:
         return frozenset()
-    down, every = context.domains(found), context.domains(context.by_phase.staying)
+    down, every = context.domains(found), context.domains(context.by_phase.active)
     unseen = context.domains(one for one in found if _is_unseen(context, one))
     failing = (
         name
@@ -64,7 +64,7 @@ def suspect_domain(context: PlanningContext) -> str | None:
     # Otherwise a rollout that repairs a broken template zone by zone would make the last zone suspect.
     serving = {
         one.fingerprint
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if context.health[one.name] is Answer.YES and domain_of(one) not in failing
     }
     is_zone = any(
@@ -87,7 +87,7 @@ def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
     """Whether more than a fifth of the VMs with a proven template are down, in a pool or in the fleet."""
     unproven = _unproven(context)
     down = {one.name for one in _down(context)} - unproven
-    groups = (members.staying(context, pool), context.by_phase.staying) if down else ()
+    groups = (members.active(context, pool), context.by_phase.active) if down else ()
     for group in groups:
         old = [one for one in group if one.name not in unproven]
         if 100 * sum(one.name in down for one in old) > OUTAGE_PERCENT * len(old):
@@ -101,9 +101,7 @@ def down_members(context: PlanningContext) -> Sequence[Member]:
     if not context.fleet.grows_after_zone_loss:
         return _down(context)
     names = {one.name for one in _down(context)}
-    return [
-        one for one in context.by_phase.staying if one.name in names or _is_unseen(context, one)
-    ]
+    return [one for one in context.by_phase.active if one.name in names or _is_unseen(context, one)]
 
 
 def _is_unseen(context: PlanningContext, member: Member) -> bool:
@@ -120,7 +118,7 @@ def _down(context: PlanningContext) -> Sequence[Member]:
     """Return the VMs that should serve and certainly do not."""
     return [
         one
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if context.health[one.name] is Answer.NO
         and classify(one.instance, context.now) in _DOWN
         and not is_off_on_purpose(context, one)
@@ -134,7 +132,7 @@ def _unproven(context: PlanningContext) -> frozenset[str]:
         progress = edits.after_edits(context).get(pool.name)
         if progress is None or progress.state in {State.IDLE, State.DONE}:
             continue
-        good, present = members.good_version(context, progress), members.staying(context, pool)
+        good, present = members.good_version(context, progress), members.active(context, pool)
         if progress.good == progress.target:
             found += (one for one in present if members.was_created(one, progress))
         if good is None:
@@ -160,14 +158,14 @@ def recoveries(context: PlanningContext) -> Mapping[str, datetime]:
     """Return since when each zone works again whose VMs have substitutes. If nothing tells, that is now."""
     if not context.fleet.grows_after_zone_loss:
         return {}
-    staying = context.by_phase.staying
+    active = context.by_phase.active
     tagged = sorted(
-        (one.name, name) for one in staying if (name := one.instance.tags.get(SUBSTITUTE_FOR))
+        (one.name, name) for one in active if (name := one.instance.tags.get(SUBSTITUTE_FOR))
     )
     last = {old: new for new, old in tagged}
     # The substitute of a substitute names the same VM as that one.
     named = {*last, *(new for new, old in tagged if last[old] != new)}
-    zones = context.domains(one for one in staying if one.name in named).keys() - half_down(context)
+    zones = context.domains(one for one in active if one.name in named).keys() - half_down(context)
     stored, seen = dict(read_pace(context.observed).recovered), dict(context.memory.outages)
     # The last pass that saw the outage does not tell when it ended. It counts only if the record is of an earlier one.
     return {

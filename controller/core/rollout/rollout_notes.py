@@ -288,7 +288,7 @@ def _running(
 def _starting(
     context: PlanningContext, pool: Pool, progress: Progress
 ) -> tuple[str, datetime | None] | None:
-    for one in members.staying(context, pool):
+    for one in members.active(context, pool):
         if classify(one.instance, context.now) is Phase.CREATING:
             return f"{one.name} is being created", None
     for one in members.updated(context, pool, progress):

@@ -91,12 +91,12 @@ def _reachable(context: PlanningContext, pool: Pool) -> int:
     """Return how many VMs a pool can have: its replicas, without those for which Azure has no quota or capacity."""
 
     def count(facts: PlanningContext) -> int:
-        present = len(members.staying(facts, pool)) + len(
+        present = len(members.active(facts, pool)) + len(
             facts.members_of(pool, facts.by_phase.deleting)
         )
         if present >= pool.replicas:
             return pool.replicas
-        changes = scaling.scale(facts, facts.by_phase.staying)
+        changes = scaling.scale(facts, facts.by_phase.active)
         blocked = (one for change in changes if change.pool is pool for one in change.blocked)
         return max(present, pool.replicas - sum(one.reason in _NO_ROOM for one in blocked))
 
@@ -106,7 +106,7 @@ def _reachable(context: PlanningContext, pool: Pool) -> int:
 def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Count the VMs with an unknown template, which are neither changed nor count as new."""
     known = (*members.outdated(context, pool, progress), *members.updated(context, pool, progress))
-    return len(members.staying(context, pool)) - len(known)
+    return len(members.active(context, pool)) - len(known)
 
 
 def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
@@ -148,7 +148,7 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
     if has_begun or is_awaited or classify(member.instance, context.now) not in UNHEALTHY_PHASES:
         return False
     others_serve = any(
-        context.health[one.name] is Answer.YES for one in members.staying(context, pool)
+        context.health[one.name] is Answer.YES for one in members.active(context, pool)
     )
     return others_serve and not limits.is_meltdown(context.fleet, context.by_phase)
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 def find(context: PlanningContext) -> Mapping[str, Member]:
     """Return the VMs that the limits do not allow to stay, by name, each with the VM that stays in its place."""
     apart = {*context.decisions.replacing, *context.lost}
-    counted = {one.name: one for one in context.by_phase.staying if one.name not in apart}
+    counted = {one.name: one for one in context.by_phase.active if one.name not in apart}
     pairs = dict(_pairs(context, counted))
     found: dict[str, Member] = {}
     if not pairs:
@@ -83,7 +83,7 @@ def delete(context: PlanningContext, draft: PlanDraft) -> None:
         return
     guards = (_floor(context, found), *deletion_guards.for_substitutes(context))
     undecided = dict(_undecided(context, found))
-    for member in (one for one in context.by_phase.staying if one.name in found):
+    for member in (one for one in context.by_phase.active if one.name in found):
         stays = found[member.name]
         blockers = (
             context.blockers.by_name.get(member.name),
@@ -107,15 +107,15 @@ def _undecided(
     context: PlanningContext, leaving: Mapping[str, Member]
 ) -> Iterator[tuple[str, DeletionBlocker]]:
     """Yield the VMs that may fit: a price or another fleet is unknown. They are kept, but not recorded as allowed."""
-    apart, staying = (
+    apart, active = (
         {*context.decisions.replacing, *context.lost, *leaving},
-        context.by_phase.staying,
+        context.by_phase.active,
     )
-    others = [one for one in staying if one.name not in apart]
+    others = [one for one in active if one.name not in apart]
     allowed = allowance(context, others)
     for pool in context.fleet.pools:
         room = pool.replicas - len(context.members_of(pool, others))
-        for one in context.members_of(pool, (one for one in staying if one.name in leaving)):
+        for one in context.members_of(pool, (one for one in active if one.name in leaving)):
             after = allowed.after(pool, one.instance.size, one.instance.priority)
             unknown = after.terms.excess(after.allowed)
             if room > 0 and unknown and not after.terms.surely_exceeds(after.allowed):
@@ -126,7 +126,7 @@ def _undecided(
 
 def _floor(context: PlanningContext, leaving: Mapping[str, Member]) -> DeletionGuard:
     """Return the rule that as many VMs of a pool serve as the limits allow."""
-    present = [one for one in context.by_phase.staying if one.name not in context.lost]
+    present = [one for one in context.by_phase.active if one.name not in context.lost]
     apart = {*context.decisions.replacing, *leaving}
     allowed = allowance(context, (one for one in present if one.name not in apart))
     desired: dict[str | None, int] = {

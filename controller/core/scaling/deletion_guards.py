@@ -17,19 +17,19 @@ if TYPE_CHECKING:
 
 
 def for_scale_in(
-    context: PlanningContext, staying: Sequence[Member], missing: int
+    context: PlanningContext, active: Sequence[Member], missing: int
 ) -> tuple[DeletionGuard, ...]:
     """Return all rules. ``missing`` serving VMs may be deleted early."""
     # VMs that are being replaced serve until they are deleted.
-    counted = {member.name for member in staying}
+    counted = {member.name for member in active}
     replaced = [
         member
-        for member in context.by_phase.staying
+        for member in context.by_phase.active
         if member.name in context.decisions.replacing and member.name not in counted
     ]
-    present = (*staying, *replaced)
+    present = (*active, *replaced)
     guards: tuple[DeletionGuard, ...] = (
-        *substitutes.guards(context, staying),
+        *substitutes.guards(context, active),
         *last_proven.guards(context),
         count_serving(context, present, missing),
         *_of_features(context),

@@ -39,12 +39,12 @@ _NO_ROOM = frozenset(
 
 
 def may_be_missing(
-    context: PlanningContext, staying: Sequence[Member], blocked: Sequence[Blocked]
+    context: PlanningContext, active: Sequence[Member], blocked: Sequence[Blocked]
 ) -> int:
     """Return how many serving VMs the fleet may lack while others are replaced; 0 if there is room for both."""
     if all(one.reason is not Prevented.AVAILABILITY for one in blocked) or not lacks_room(blocked):
         return 0
-    return missing_early(context, staying)
+    return missing_early(context, active)
 
 
 def lacks_room(blocked: Sequence[Blocked]) -> bool:
@@ -52,13 +52,13 @@ def lacks_room(blocked: Sequence[Blocked]) -> bool:
     return any(one.reason in _NO_ROOM for one in blocked)
 
 
-def missing_early(context: PlanningContext, staying: Sequence[Member]) -> int:
+def missing_early(context: PlanningContext, active: Sequence[Member]) -> int:
     """Return how many serving VMs the fleet may lack if there is no room for both old and new ones."""
     coming = {member.name for member in context.by_phase.creating}
-    present = Counter(context.pools[one.name].name for one in staying)
+    present = Counter(context.pools[one.name].name for one in active)
     working = Counter(
         context.pools[one.name].name
-        for one in staying
+        for one in active
         if context.serving[one.name] is not Answer.NO or one.name in coming
     )
     # VMs that stay off do not serve either, and nothing replaces them. Those of a pool that still lacks VMs do not
@@ -71,21 +71,21 @@ def missing_early(context: PlanningContext, staying: Sequence[Member]) -> int:
     few = max(1, context.fleet.replicas // ONE_IN)
     # If many are off, these may be the new ones, with a template that does not work. Then the old ones must stay, too. And
     # if others serve in place of those that are off, the fleet lacks none yet.
-    every = (*staying, *context.by_phase.outside)
+    every = (*active, *context.by_phase.outside)
     serving = sum(context.serving[one.name] is not Answer.NO for one in every)
     return min(off, few, max(0, context.fleet.replicas - serving)) + few
 
 
 def spared(
-    context: PlanningContext, staying: Sequence[Member], group: Sequence[Member]
+    context: PlanningContext, active: Sequence[Member], group: Sequence[Member]
 ) -> list[Member]:
     """Return the VMs of a group of removed pools that the fleet can lack now, by both counts of ``Availability``."""
-    every = (*staying, *context.by_phase.outside)
+    every = (*active, *context.by_phase.outside)
     answers = [
         context.serving[one.name] for one in every if not depends_on_unknown_power(one.instance)
     ]
     sure, running = answers.count(Answer.YES), len(answers) - answers.count(Answer.NO)
-    least = max(1, context.fleet.replicas - missing_early(context, staying))
+    least = max(1, context.fleet.replicas - missing_early(context, active))
     found: list[Member] = []
     for member in group:
         is_sure = context.serving[member.name] is Answer.YES

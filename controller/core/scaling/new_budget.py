@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 
-def new_budget(context: PlanningContext, staying: Iterable[Member]) -> QuotaBudget:
-    """Return the budget before any creation. ``staying`` are the VMs that count towards their pools."""
+def new_budget(context: PlanningContext, active: Iterable[Member]) -> QuotaBudget:
+    """Return the budget before any creation. ``active`` are the VMs that count towards their pools."""
     observed = context.observed
     tried = unavailable_offerings.in_trial(context.memory, observed)
     if observed.costs is None:
         return QuotaBudget(observed.catalog, tried=tried)
-    return QuotaBudget(observed.catalog, tried=tried, costs=allowance(context, staying))
+    return QuotaBudget(observed.catalog, tried=tried, costs=allowance(context, active))

@@ -82,7 +82,7 @@ class _Round:
 
     Attributes:
         context: Input of the plan.
-        staying: VMs that are not deleted for another reason.
+        active: VMs that are not deleted for another reason.
         after: VMs of each pool by domain, as planned in this round or the one before.
         budget: Remaining quota.
         room: How many more VMs fit into the scale set.
@@ -95,7 +95,7 @@ class _Round:
     """
 
     context: PlanningContext
-    staying: Sequence[Member]
+    active: Sequence[Member]
     after: dict[str, Counter[str]]
     budget: QuotaBudget
     room: int
@@ -137,46 +137,46 @@ def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Me
             draft.placed.append((change.pool, change.placed))
 
 
-def scale(context: PlanningContext, staying: Sequence[Member]) -> tuple[PoolChange, ...]:
+def scale(context: PlanningContext, active: Sequence[Member]) -> tuple[PoolChange, ...]:
     """Plan the changes of all pools, in the order of the spec."""
-    changes = _plan(context, staying)
+    changes = _plan(context, active)
     blocked = _blocked(changes)
     early: set[str] = set()
     # While there is room for some new VMs, old ones can wait until these serve.
-    missing = early_deletion.may_be_missing(context, staying, blocked)
+    missing = early_deletion.may_be_missing(context, active, blocked)
     if missing and not _created(changes):
-        changes, early = _delete_early(context, staying, changes, missing)
+        changes, early = _delete_early(context, active, changes, missing)
     return tuple(_explained(change, early) for change in changes)
 
 
 def _delete_early(
     context: PlanningContext,
-    staying: Sequence[Member],
+    active: Sequence[Member],
     changes: tuple[PoolChange, ...],
     missing: int,
 ) -> tuple[tuple[PoolChange, ...], set[str]]:
     """Return the changes with up to ``missing`` early deletions, and the names of these VMs."""
     before = _victims(changes)
     kept = {name for change in changes if change.chosen for name in change.chosen.kept}
-    waiting = [one for one in staying if one.name in kept and context.blockers.may_delete(one.name)]
-    if not makes_room(context, staying, waiting):
+    waiting = [one for one in active if one.name in kept and context.blockers.may_delete(one.name)]
+    if not makes_room(context, active, waiting):
         return changes, set()
     for group in early_deletion.by_room(context, waiting):
         only = early_deletion.OnlyThese(frozenset(one.name for one in group) | before)
-        earlier = _plan(context, staying, missing, (only,))
+        earlier = _plan(context, active, missing, (only,))
         early = _victims(earlier) - before
-        deleted = [member for member in staying if member.name in early]
-        if deleted and makes_room(context, staying, deleted):
+        deleted = [member for member in active if member.name in early]
+        if deleted and makes_room(context, active, deleted):
             return earlier, early
     return changes, set()
 
 
 def makes_room(
-    context: PlanningContext, staying: Sequence[Member], deleted: Sequence[Member]
+    context: PlanningContext, active: Sequence[Member], deleted: Sequence[Member]
 ) -> bool:
     """Whether new VMs can be created after these deletions."""
     names = {member.name for member in deleted}
-    others = [member for member in staying if member.name not in names]
+    others = [member for member in active if member.name not in names]
     context = early_deletion.without(context, deleted)
     where = context.fleet.placement
     has_caps = where.max_per_domain is not None or where.max_percent_per_domain is not None
@@ -191,22 +191,22 @@ def makes_room(
     return any(_created([_change(attempt, pool)]) for attempt in attempts for pool in growing)
 
 
-def removed_early(context: PlanningContext, staying: Sequence[Member]) -> tuple[Member, ...]:
+def removed_early(context: PlanningContext, active: Sequence[Member]) -> tuple[Member, ...]:
     """Return the VMs of removed pools to delete before others serve in their place, because new VMs need their room.
 
     As in ``scale``, these are one in twenty of the desired VMs, and only if that helps. VMs that are off come first.
     """
-    changes = _plan(context, staying)
+    changes = _plan(context, active)
     if _created(changes) or not early_deletion.lacks_room(_blocked(changes)):
         return ()
     deletable = [one for one in context.by_phase.outside if context.blockers.may_delete(one.name)]
     off = [one for one in deletable if context.serving[one.name] is Answer.NO]
     others = [one for one in deletable if context.serving[one.name] is not Answer.NO]
-    if not makes_room(context, staying, deletable):
+    if not makes_room(context, active, deletable):
         return ()
     for group in ((), *early_deletion.by_room(context, others)):
-        early = (*off, *early_deletion.spared(context, staying, group))
-        if early and makes_room(context, staying, early):
+        early = (*off, *early_deletion.spared(context, active, group))
+        if early and makes_room(context, active, early):
             return early
     return ()
 
@@ -237,22 +237,22 @@ def _created(changes: Iterable[PoolChange]) -> int:
 
 def _plan(
     context: PlanningContext,
-    staying: Sequence[Member],
+    active: Sequence[Member],
     missing: int = 0,
     more_guards: tuple[DeletionGuard, ...] = (),
 ) -> tuple[PoolChange, ...]:
     """Plan all pools until nothing changes. ``missing`` serving VMs may be deleted early."""
     pools = context.fleet.pools
-    after = _present(context, staying)
+    after = _present(context, active)
     guards: tuple[DeletionGuard, ...] = ()
     if any(after[pool.name].total() > pool.replicas for pool in pools):
-        guards = (*deletion_guards.for_scale_in(context, staying, missing), *more_guards)
+        guards = (*deletion_guards.for_scale_in(context, active, missing), *more_guards)
     ranks: dict[str, VictimRank] = {}
     scale_ins: dict[str, _ScaleIn] = {}
     changes: list[PoolChange] = []
     for _ in range(MAX_ROUNDS if len(pools) > 1 else 1):
         before = dict(after)
-        current = _new_round(context, staying, after, guards, ranks)
+        current = _new_round(context, active, after, guards, ranks)
         changes = _plan_pools(replace(current, scale_ins=scale_ins))
         # All others were planned with the result for the first pool already.
         if all(after[pool.name] == before[pool.name] for pool in pools[1:]):
@@ -260,20 +260,20 @@ def _plan(
     return tuple(changes)
 
 
-def _present(context: PlanningContext, staying: Sequence[Member]) -> dict[str, Counter[str]]:
+def _present(context: PlanningContext, active: Sequence[Member]) -> dict[str, Counter[str]]:
     pools = context.fleet.pools
-    return {pool.name: context.domains(context.members_of(pool, staying)) for pool in pools}
+    return {pool.name: context.domains(context.members_of(pool, active)) for pool in pools}
 
 
 def _new_round(
     context: PlanningContext,
-    staying: Sequence[Member],
+    active: Sequence[Member],
     after: dict[str, Counter[str]],
     guards: tuple[DeletionGuard, ...],
     ranks: dict[str, VictimRank],
 ) -> _Round:
     room = limits.set_limit(context.fleet) - len(context.observed.members)
-    return _Round(context, staying, after, new_budget(context, staying), room, guards, ranks)
+    return _Round(context, active, after, new_budget(context, active), room, guards, ranks)
 
 
 def _plan_pools(current: _Round) -> list[PoolChange]:
@@ -285,7 +285,7 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
 
 
 def _change(current: _Round, pool: Pool) -> PoolChange:
-    members = current.context.members_of(pool, current.staying)
+    members = current.context.members_of(pool, current.active)
     missing = pool.replicas - len(members)
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
@@ -306,7 +306,7 @@ def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolCha
         return _grow(current, pool, missing)
     blocked = block_unclaimed(beside, waiting)
     if waiting == missing:
-        present = context.domains(context.members_of(pool, current.staying))
+        present = context.domains(context.members_of(pool, current.active))
         return PoolChange(pool, present, present, blocked=(blocked,))
     change = _grow(current, pool, missing - waiting)
     return replace(change, blocked=(*change.blocked, blocked))
@@ -323,15 +323,15 @@ def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
 
 
 def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
-    topology = for_scale_in(current.context.fleet, current.context.topology, current.staying)
+    topology = for_scale_in(current.context.fleet, current.context.topology, current.active)
     context = replace(current.context, topology=topology)
-    layout = context.layout(pool, current.staying, current.others(pool))
+    layout = context.layout(pool, current.active, current.others(pool))
     selection = VictimSelection(
         pool=context.as_wanted(pool),
         scale_in=context.fleet.scale_in,
         topology=context.topology,
         layout=layout,
-        members=context.members_of(pool, current.staying),
+        members=context.members_of(pool, current.active),
         mix=spot_mix.targets(pool.spot, pool.replicas),
         now=context.now,
         unanswered=_requested_before(context),
@@ -411,7 +411,7 @@ def _create(
         layout=layout,
         offers=PoolOfferings(version, context.observed.catalog, context.memory),
         sizes=Counter(
-            member.instance.size.lower() for member in context.members_of(pool, current.staying)
+            member.instance.size.lower() for member in context.members_of(pool, current.active)
         ),
         domain_room={name: room - taken[name] for name, room in _domain_room(current).items()},
     )
@@ -425,11 +425,11 @@ def _create(
 def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[PlacementChoice]) -> Layout:
     """Return the distribution of a pool, with the VMs that were placed ``before``."""
     context = current.context
-    layout = context.layout(pool, current.staying, current.others(pool))
+    layout = context.layout(pool, current.active, current.others(pool))
     if context.decisions.replacing:
         # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
         replaced = (
-            one for one in context.by_phase.staying if one.name in context.decisions.replacing
+            one for one in context.by_phase.active if one.name in context.decisions.replacing
         )
         layout = replace(
             layout,
@@ -480,7 +480,7 @@ def _domain_room(current: _Round) -> dict[str, int]:
         return {}
     # Unlike for the spread, VMs that wait for others to serve count until they are deleted.
     deleted = _victims(current.changes)
-    present = context.domains(one for one in current.staying if one.name not in deleted)
+    present = context.domains(one for one in current.active if one.name not in deleted)
     for change in current.changes:
         if change.placed:
             present.update(choice.cell.domain for choice in change.placed.choices)

@@ -38,20 +38,16 @@ class KeptBesideSubstitutes:
         return self
 
 
-def guards(
-    context: PlanningContext, staying: Sequence[Member]
-) -> tuple[KeptBesideSubstitutes, ...]:
+def guards(context: PlanningContext, active: Sequence[Member]) -> tuple[KeptBesideSubstitutes, ...]:
     """Return the rule for a scale-in of these VMs, if it keeps any."""
-    kept = {
-        name: why for pool in context.fleet.pools for name, why in _kept(context, pool, staying)
-    }
+    kept = {name: why for pool in context.fleet.pools for name, why in _kept(context, pool, active)}
     return (KeptBesideSubstitutes(kept),) if kept else ()
 
 
 def _kept(
-    context: PlanningContext, pool: Pool, staying: Sequence[Member]
+    context: PlanningContext, pool: Pool, active: Sequence[Member]
 ) -> Iterator[tuple[str, DeletionBlocker]]:
-    members = context.members_of(pool, staying)
+    members = context.members_of(pool, active)
     names = {one.name for one in members}
     # The VMs of a zone that was given up are deleted in favour of their substitutes.
     excluded = context.fleet.placement.excluded

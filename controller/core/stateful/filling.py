@@ -85,7 +85,7 @@ class _Filler:
     def __init__(self, context: PlanningContext, draft: PlanDraft) -> None:
         self._context = context
         self._draft = draft
-        self._budget = new_budget(context, context.by_phase.staying)
+        self._budget = new_budget(context, context.by_phase.active)
         self._taken: list[tuple[str, Cell]] = []
         self._ready: list[tuple[_Vacancy, PlacementChoice]] = []
 
@@ -155,10 +155,10 @@ class _Filler:
         """Place one VM in one of these domains. A slot returns to its own whatever the spread and the caps say."""
         context, pool = self._context, vacancy.pool
         is_free = domains == context.topology.eligible and not vacancy.inventory.zones
-        staying = context.by_phase.staying
-        others = context.domains(one for one in staying if context.pools[one.name] is not pool)
+        active = context.by_phase.active
+        others = context.domains(one for one in active if context.pools[one.name] is not pool)
         others.update(cell.domain for name, cell in self._taken if name != pool.name)
-        layout = context.layout(pool, staying, others)
+        layout = context.layout(pool, active, others)
         counts = Counter(layout.counts)
         counts.update(cell for name, cell in self._taken if name == pool.name)
         layout = replace(layout, counts=counts, eligible=domains)
@@ -177,7 +177,7 @@ class _Filler:
         return placement.place(request, 1, self._budget)
 
     def _sizes(self, pool: Pool) -> Counter[str]:
-        members = self._context.members_of(pool, self._context.by_phase.staying)
+        members = self._context.members_of(pool, self._context.by_phase.active)
         planned = (choice.size.name for one, choice in self._ready if one.pool is pool)
         return Counter(name.lower() for name in (*(one.instance.size for one in members), *planned))
 

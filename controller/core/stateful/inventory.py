@@ -140,7 +140,7 @@ def _is_of_fleet(context: PlanningContext, vm_id: str) -> bool:
     """Whether a VM may be one of the slot: a deleted one that Azure is still detaching, or one that was just created."""
     name = vm_id.rpartition("/")[2].lower()
     # The slot is vacant, so a VM that is listed has another one.
-    if any(one.name.lower() == name for one in context.by_phase.staying):
+    if any(one.name.lower() == name for one in context.by_phase.active):
         return False
     return (
         serial_of(name) is not None and name.rpartition("-")[0] == context.fleet.vm_prefix.lower()

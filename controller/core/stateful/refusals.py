@@ -23,7 +23,7 @@ _WAY = "undo the edit, or first scale the fleet to 0 with the earlier spec"
 
 def refusal(context: PlanningContext) -> Blocked | None:
     """Return why the spec does not fit the slots of the VMs; None if it does. A fleet can always be deleted."""
-    fleet, members = context.fleet, (*context.by_phase.staying, *context.by_phase.failed)
+    fleet, members = context.fleet, (*context.by_phase.active, *context.by_phase.failed)
     has_slots = fleet.identity or [one for one in members if tags.SLOT in one.instance.tags]
     if fleet.absent or not has_slots:
         return None
@@ -79,7 +79,7 @@ def _not_of_slot(context: PlanningContext, member: Member, lun: object) -> str:
 def _shared(context: PlanningContext) -> Iterator[str]:
     """Azure attaches a disk or NIC to one VM only, so this needs a tag that a person has copied."""
     first: dict[Slot | None, str] = {}
-    for one in context.by_phase.staying:
+    for one in context.by_phase.active:
         slot = slot_of(context.fleet.ref, one.instance)
         if slot and first.setdefault(slot, one.name) != one.name:
             yield f"{first[slot]} and {one.name} both have slot {slot.key}; delete the one without its disks"

@@ -29,9 +29,9 @@ _NO_ROOM = Blocked(
 )
 
 
-def scale(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+def scale(context: PlanningContext, draft: PlanDraft, active: Sequence[Member]) -> None:
     """Add the steps after which each wanted slot has one VM, and no other slot has any."""
-    _scale_in(context, draft, staying)
+    _scale_in(context, draft, active)
     grow(context, draft, context.fleet.pools)
 
 
@@ -47,14 +47,14 @@ def grow(context: PlanningContext, draft: PlanDraft, pools: Sequence[Pool]) -> N
         draft.records[tags.SLOTS] = text
 
 
-def _scale_in(context: PlanningContext, draft: PlanDraft, staying: Sequence[Member]) -> None:
+def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Member]) -> None:
     if not context.surplus():
         return
-    guards: list[DeletionGuard] = [count_serving(context, staying, 0)]
+    guards: list[DeletionGuard] = [count_serving(context, active, 0)]
     if context.fleet.quorum:
-        guards.append(voting_group(context, (*staying, *context.by_phase.outside)))
+        guards.append(voting_group(context, (*active, *context.by_phase.outside)))
     for pool in context.fleet.pools:
-        members = context.members_of(pool, staying)
+        members = context.members_of(pool, active)
         left = len(members) - pool.replicas
         victims: list[Victim] = []
         for slot, member in _above_replicas(context, pool, members):
@@ -84,7 +84,7 @@ def _above_replicas(
 
 def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
     """Say which slots wait for a VM that does not count. Elsewhere such a VM is replaced while it still exists."""
-    kept = {one.name for one in context.decisions.remains}
+    kept = {one.name for one in context.decisions.undeleted_failures}
     draft.blocked = [
         replace(one, optional=False) if one.instance in kept else one for one in draft.blocked
     ]
@@ -122,7 +122,7 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             elif one.used_by:
                 yield f"slot {key} waits until {one.name} is detached from {one.used_by.rpartition('/')[2]}"
     identity = context.fleet.identity
-    taken = (slot_of(context.fleet.ref, one.instance) for one in context.by_phase.staying)
+    taken = (slot_of(context.fleet.ref, one.instance) for one in context.by_phase.active)
     for slot in sorted(filter(None, taken)) if identity and identity.start_empty else ():
         if inventory.may_start_empty(context, slot):
             yield f"slot {slot.key} has a VM; remove it from identity.startEmpty, or a lost disk is replaced by an empty one"

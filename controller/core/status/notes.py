@@ -262,7 +262,7 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         one.instance for one in draft.disruptions if not (one.waits and one.waits.instance)
     )
     by_state: dict[str, list[str]] = {}
-    for member in context.by_phase.staying:
+    for member in context.by_phase.active:
         if not member.is_normal and member.name not in handled:
             by_state.setdefault(_state(context, member), []).append(member.name)
     for state, (for_one, for_several) in _NOT_REPAIRED.items():
@@ -280,7 +280,7 @@ def _rolled_out(context: PlanningContext) -> set[str]:
         one.name
         for pool, progress in advance.running(context)
         for one in (
-            members.staying(context, pool)
+            members.active(context, pool)
             if progress.state is State.ROLLED_BACK
             else (*members.outdated(context, pool, progress), *_failing(context, pool, progress))
         )

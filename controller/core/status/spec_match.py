@@ -185,7 +185,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
     if not plan.desired:
         return {}
     now: datetime = observed.observed_at
-    leaving = {*plan.remains, *plan.victims}
+    leaving = {*plan.undeleted_failures, *plan.victims}
     leaving.update(one.instance for one in plan.disruptions if _is_automatic(one))
     found: dict[Phase, list[str]] = {}
     for member in observed.abnormal:
@@ -387,8 +387,8 @@ def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
         [one for one in observed.owned if one.instance.zone not in zones] if zones else ()
     ):
         zone = member.instance.zone
-        is_staying = classify(member.instance, observed.observed_at) not in LEAVING
-        if zone and is_staying and not member.adopted:
+        is_active = classify(member.instance, observed.observed_at) not in LEAVING
+        if zone and is_active and not member.adopted:
             found.setdefault(zone, []).append(member.name)
     for zone, names in sorted(found.items()):
         verb = "is" if len(names) == 1 else "are"

@@ -70,8 +70,8 @@ def _expected(
         for one in warm_draft.draft.disruptions
         if one.reason is Reason.SCALE_IN and one.instance not in chosen
     ]
-    staying = {one.name: one for one in context.by_phase.staying} if names else {}
-    waiting = [staying[name] for name in names if name in staying]
+    active = {one.name: one for one in context.by_phase.active} if names else {}
+    waiting = [active[name] for name in names if name in active]
     found: set[str] = set()
     for pool in context.fleet.pools if waiting else ():
         members = (one for one in waiting if context.pools[one.name].name == pool.name)
@@ -151,7 +151,7 @@ def create_missing(warm_draft: WarmPoolDraft) -> None:
 
 def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
     context, draft = warm_draft.context, warm_draft.draft
-    by_phase, members = context.by_phase, context.members_of(pool, context.by_phase.staying)
+    by_phase, members = context.by_phase, context.members_of(pool, context.by_phase.active)
     is_changing = any(isinstance(step, Create | Delete | Operate) for step in draft.steps)
     is_busy = (
         draft.warming
@@ -202,7 +202,7 @@ def _with_warm_members(
 ) -> tuple[PlanningContext, list[Member]]:
     """Return the fleet as if all warm VMs were started, so that new ones are placed where a scale-out needs them."""
     context = warm_draft.context
-    present = [*context.by_phase.staying]
+    present = [*context.by_phase.active]
     warm = {
         one.name: pool
         for pool in context.fleet.pools

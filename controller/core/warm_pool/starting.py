@@ -62,43 +62,43 @@ def with_started(context: PlanningContext, draft: PlanDraft) -> PlanningContext:
     return with_pools(context, {member.name: pools[member.pool or ""] for member in draft.started})
 
 
-def take(warm_draft: WarmPoolDraft, staying: Sequence[Member]) -> None:
+def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
     """Start VMs for the pools that lack some."""
     context, draft = warm_draft.context, warm_draft.draft
     for pool in context.fleet.pools:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
-        present = context.members_of(pool, (*staying, *context.unclaimed))
+        present = context.members_of(pool, (*active, *context.unclaimed))
         available = [vm for vm in warm_draft.of_pool(pool) if _is_available(warm_draft, pool, vm)]
         for member in _chosen(warm_draft, pool, available, present):
-            if _is_affordable(warm_draft, pool, member, staying):
+            if _is_affordable(warm_draft, pool, member, active):
                 _bring_in(warm_draft, member)
         if available and context.fleet.placement.when_unsatisfiable is WhenUnsatisfiable.RELAX:
             larger = with_started(context, draft)
-            for member in _in_place_of_new(larger, pool, available, [*staying, *draft.started]):
-                if _is_affordable(warm_draft, pool, member, staying):
+            for member in _in_place_of_new(larger, pool, available, [*active, *draft.started]):
+                if _is_affordable(warm_draft, pool, member, active):
                     _bring_in(warm_draft, member)
 
 
 def _is_affordable(
-    warm_draft: WarmPoolDraft, pool: Pool, member: Member, staying: Sequence[Member]
+    warm_draft: WarmPoolDraft, pool: Pool, member: Member, active: Sequence[Member]
 ) -> bool:
     """Whether the cost limits allow the start of a VM. If not, the creation that is tried instead reports them."""
     context, found = warm_draft.context, member.instance
     if context.observed.costs is None or _is_on_its_way(warm_draft, member):
         return True
-    costs = new_budget(context, (*staying, *warm_draft.draft.started)).costs
+    costs = new_budget(context, (*active, *warm_draft.draft.started)).costs
     return not (costs and costs.refusal(pool, found.size, found.priority))
 
 
 def _in_place_of_new(
-    context: PlanningContext, pool: Pool, available: list[Member], staying: Sequence[Member]
+    context: PlanningContext, pool: Pool, available: list[Member], active: Sequence[Member]
 ) -> Iterator[Member]:
     """Yield VMs that exceed ``maxSkew``, if new ones would be created in their domains as well, or cannot be created."""
-    present = context.members_of(pool, staying)
+    present = context.members_of(pool, active)
     if len(present) >= pool.replicas:
         return
-    change = next(one for one in scaling.scale(context, staying) if one.pool.name == pool.name)
+    change = next(one for one in scaling.scale(context, active) if one.pool.name == pool.name)
     planned = Counter(one.cell.domain for one in (change.placed.choices if change.placed else ()))
     blocked, domains = sum(one.reason in _NO_ROOM for one in change.blocked), change.after.copy()
     for member in sorted(available, key=lambda one: domains[context.topology.domain_of(one)]):
@@ -230,7 +230,7 @@ def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Memb
     caps = (where.max_per_domain, percent and -(-context.fleet.replicas * percent // 100))
     other_pools = sum(
         context.topology.domain_of(one) == name and (one.pool or "") != (member.pool or "")
-        for one in (context.by_phase.staying if any(caps) else ())
+        for one in (context.by_phase.active if any(caps) else ())
     )
     return all(domains[name] + other_pools < cap for cap in caps if cap)
 

@@ -26,27 +26,27 @@ def substitutes(context: PlanningContext) -> dict[str, Member]:
 
     The substitute of a substitute names the same VM as that one, and counts for both.
     """
-    staying = context.by_phase.staying
-    tagged = (one for one in staying if one.instance.tags.get(SUBSTITUTE_FOR))
+    active = context.by_phase.active
+    tagged = (one for one in active if one.instance.tags.get(SUBSTITUTE_FOR))
     found: dict[str, Member] = {}
     for one in sorted(tagged, key=lambda one: one.name):
         name = one.instance.tags[SUBSTITUTE_FOR]
         if (earlier := found.get(name)) and one.instance.tags.get(REPLACES) != earlier.name:
             found[earlier.name] = one
         found[name] = one
-    return {one.name: found[one.name] for one in staying if one.name in found} if found else {}
+    return {one.name: found[one.name] for one in active if one.name in found} if found else {}
 
 
 def original_of(context: PlanningContext, member: Member) -> str:
     """Return the name that a substitute for a VM gets in its tag. A chain of names would break when a VM in it is deleted."""
     name = member.instance.tags.get(SUBSTITUTE_FOR)
-    return next((one.name for one in context.by_phase.staying if one.name == name), member.name)
+    return next((one.name for one in context.by_phase.active if one.name == name), member.name)
 
 
 def find_lost(context: PlanningContext) -> frozenset[str]:
     """Return the VMs that do not count towards their pools."""
     covered = substitutes(context)
-    found = [one for one in context.by_phase.staying if _is_awaited(context, one, covered)]
+    found = [one for one in context.by_phase.active if _is_awaited(context, one, covered)]
     for down in failed_zones(context).values():
         if growth_begins(context, down) <= context.now:
             found += (
@@ -104,7 +104,7 @@ def growth_begins(context: PlanningContext, down: Sequence[Member]) -> datetime:
     named = {one.instance.tags.get(SUBSTITUTE_FOR) for one in context.by_phase.live}
     if any(one.name in named for one in down):
         return context.now
-    every = sum(one.instance.zone == zone for one in context.by_phase.staying)
+    every = sum(one.instance.zone == zone for one in context.by_phase.active)
     # For a command that makes one pass, the scale set has the times of only a few VMs.
     needed = min(max(2, -(-every // 2)), len(down), MAX_NOT_SERVING // 2)
     return sorted(map(context.since, down))[needed - 1] + failures.grace_period(context.fleet)

@@ -38,7 +38,7 @@ def without_suspect_zone(context: PlanningContext) -> PlanningContext:
     named = {name.lower() for name in context.fleet.scale_in.remove}
     kept = {
         member.name: blocker
-        for member in context.by_phase.staying
+        for member in context.by_phase.active
         if member.instance.zone == suspect and context.pools[member.name].replicas
         if member.name.lower() not in named
     }
@@ -64,7 +64,7 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
     covered = lost.substitutes(context)
     waiting = [
         one
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.name in context.lost and one.name not in covered
     ]
     creates = [(n, one) for n, one in enumerate(draft.steps) if waiting and isinstance(one, Create)]
@@ -95,7 +95,7 @@ def _times(context: PlanningContext) -> tuple[datetime, ...]:
     begins = (lost.growth_begins(context, down) for down in lost.failed_zones(context).values())
     ends = (
         lost.trusted_at(context, one)
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.name in context.lost and context.health[one.name] is Answer.YES
     )
     return tuple(sorted({one for one in (*begins, *ends) if one and one > context.now}))
@@ -110,7 +110,7 @@ def _notes(context: PlanningContext) -> Iterator[str]:
                 f"zone {zone} seems to have failed; unless it recovers, {counted(len(down), 'VM')} "
                 f"will be created in the other zones at {_clock(begins)}"
             )
-    members = [one for one in context.by_phase.staying if one.name in context.lost]
+    members = [one for one in context.by_phase.active if one.name in context.lost]
     back = [one for one in members if context.health[one.name] is Answer.YES]
     if names := [one.name for one in members if context.health[one.name] is not Answer.YES]:
         words = "is kept and does" if len(names) == 1 else "are kept and do"

@@ -36,7 +36,7 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             f"{name}spare: Zone adds {counted(pool.spare, 'VM')} to {counted(needed, 'replica')} "
             f"({round(100 * pool.spare / needed)} % more)"
         )
-        members = context.members_of(pool, context.by_phase.staying)
+        members = context.members_of(pool, context.by_phase.active)
         zones = context.domains(one for one in members if one.name not in deleted)
         for other, placed in draft.placed:
             zones += Counter(one.cell.domain for one in placed.choices if other.name == pool.name)

@@ -49,7 +49,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     why = "it is no longer a substitute: its pool has room for it"
     steps = [
         Tag(one.name, {SUBSTITUTE_FOR: None}, Reason.SUBSTITUTE_KEPT, why)
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if one.name in back and not too_many[context.pools[one.name].name] and may_tag(context, one)
     ]
     draft.add_steps(steps[:MAX_PER_PASS])
@@ -57,8 +57,6 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
 
 def _originals(context: PlanningContext) -> dict[str, str]:
     """Return the VM for which each substitute was created, by the name of the substitute, if that VM or an earlier substitute exists."""
-    named = {
-        one.name: one.instance.tags.get(SUBSTITUTE_FOR, "") for one in context.by_phase.staying
-    }
+    named = {one.name: one.instance.tags.get(SUBSTITUTE_FOR, "") for one in context.by_phase.active}
     later = {one.name for one in lost.substitutes(context).values()}
     return {new: old for new, old in named.items() if old in named or new in later}

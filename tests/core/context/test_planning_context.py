@@ -33,7 +33,7 @@ def test_layout_counts_vms_by_cell() -> None:
     other = replace(a_member(9, "2"), pool="windows")
     fleet = a_fleet(pools=pools, placement=where)
     context = build_context(fleet, observed([*mine, other]), Memory(), NOW)
-    layout = context.layout(pools[0], context.by_phase.staying, Counter({"2": 1}))
+    layout = context.layout(pools[0], context.by_phase.active, Counter({"2": 1}))
     assert layout.counts == {
         Cell(Priority.REGULAR, "1"): 3,
         Cell(Priority.REGULAR, "2"): 0,

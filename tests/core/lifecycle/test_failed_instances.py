@@ -227,7 +227,9 @@ def test_locked_vm_that_is_off_is_replaced(state: dict[str, Any], replaced: bool
     assert [(one.instance, one.reason, one.optional) for one in made.blocked] == [
         ("web-000001", Prevented.LOCKED, replaced)
     ]
-    assert (made.observed, made.remains) == ((0, ("web-000001",)) if replaced else (1, ()))
+    assert (made.observed, made.undeleted_failures) == (
+        (0, ("web-000001",)) if replaced else (1, ())
+    )
 
 
 def test_replaced_vm_is_not_replaced_again() -> None:

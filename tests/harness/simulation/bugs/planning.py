@@ -43,7 +43,7 @@ def _miscounted(*, more: int = 0, less: int = 0) -> Any:
     """Return a function that plans too many creations (``more``) or deletions (``less``) for a pool."""
 
     def change(one: Any, pool: Any) -> Any:
-        lacking = pool.replicas - len(one.context.members_of(pool, one.staying))
+        lacking = pool.replicas - len(one.context.members_of(pool, one.active))
         if lacking < 0:
             return scaling._shrink(one, pool, less - lacking)
         return scaling._grow(one, pool, lacking + more) if lacking + more else _CHANGE(one, pool)

@@ -85,7 +85,7 @@ def _replace_all(context: Any) -> Any:
     found = _REMOVE(context)
     running = [
         one
-        for one in context.by_phase.staying
+        for one in context.by_phase.active
         if classify(one.instance, context.now) is Phase.RUNNING
     ]
     if len(running) < 6:
