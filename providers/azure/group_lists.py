@@ -32,7 +32,7 @@ MAX_WAIT_SECONDS = 15.0
 MAX_SECONDS_FOR_NAMES = 60.0
 """The same if a new process searches it for VMs that the list of VMs lacks. Azure's own lists may be as old."""
 
-_STEM = re.compile(r"[^_]*?(?=\d{6}|_)|.{0,4}")
+_NAME_PREFIX = re.compile(r"[^_]*?(?=\d{6}|_)|.{0,4}")
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -74,13 +74,13 @@ class _Listing:
 
     def add(self, page: Sequence[Row]) -> None:
         self.pages += 1
-        by_stem: dict[str, list[Row]] = defaultdict(list)
+        by_name_prefix: dict[str, list[Row]] = defaultdict(list)
         for row in page:
-            found = _STEM.match(row.name.lower())
-            by_stem[found[0] if found else ""].append(row)
-        for stem, rows in by_stem.items():
-            self.rows[stem].append(zlib.compress(msgspec.msgpack.encode(rows), 1))
-            self.tag_values[stem].update(*((row.tags or {}).values() for row in rows))
+            found = _NAME_PREFIX.match(row.name.lower())
+            by_name_prefix[found[0] if found else ""].append(row)
+        for name_prefix, rows in by_name_prefix.items():
+            self.rows[name_prefix].append(zlib.compress(msgspec.msgpack.encode(rows), 1))
+            self.tag_values[name_prefix].update(*((row.tags or {}).values() for row in rows))
 
     def is_recent(self, now: float, longest: float) -> bool:
         is_slow = self.ended - self.started >= MAX_WAIT_SECONDS
@@ -92,11 +92,13 @@ class _Listing:
         """At least the rows with one of these prefixes, and those that are named like one with ``owner`` in a tag."""
         starts = tuple(one.lower() for one in prefixes)
         if owner:
-            starts += tuple(stem for stem, values in self.tag_values.items() if owner in values)
+            starts += tuple(
+                name_prefix for name_prefix, values in self.tag_values.items() if owner in values
+            )
         return [
             row
-            for stem, parts in self.rows.items()
-            if stem.startswith(starts) or any(one.startswith(stem) for one in starts)
+            for name_prefix, parts in self.rows.items()
+            if name_prefix.startswith(starts) or any(one.startswith(name_prefix) for one in starts)
             for part in parts
             for row in msgspec.msgpack.decode(zlib.decompress(part), type=list[Row])
         ]

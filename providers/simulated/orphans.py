@@ -11,7 +11,7 @@ from providers.simulated import deletions
 from providers.simulated.world import attachments, error_texts, locks
 from providers.simulated.world.events import with_tag_changes
 from providers.simulated.world.resources import addresses_of, is_disk, is_nic, is_os_disk
-from providers.simulated.world.vm_index import stem_of
+from providers.simulated.world.vm_index import name_prefix_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -58,8 +58,10 @@ def _prefixes(world: World, wanted: OrphanQuery) -> tuple[str, ...]:
         return (wanted.prefix.lower(),)
     found = {one.lower() for one in wanted.likely_prefixes}
     if owner := wanted.owner:
-        found |= world.vms.stems_with_tag(owner)
-        found |= {stem_of(one.id) for one in world.orphans.values() if owner in one.tags.values()}
+        found |= world.vms.name_prefixes_with_tag(owner)
+        found |= {
+            name_prefix_of(one.id) for one in world.orphans.values() if owner in one.tags.values()
+        }
     return tuple(found)
 
 

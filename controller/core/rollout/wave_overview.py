@@ -38,7 +38,7 @@ _ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _ROLLING, _WAITING)
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class FleetRolloutState:
     """One fleet. ``unfinished`` says why its wave is not complete; empty if that does not depend on it."""
 
     fleet: Fleet
@@ -55,7 +55,7 @@ class Overview:
 
     policy: Policy
     read_at: datetime
-    standings: tuple[Standing, ...]
+    fleet_states: tuple[FleetRolloutState, ...]
     _answers: dict[object, Blocked | None] = field(default_factory=dict, repr=False, compare=False)
 
     def edit_obstacle(self, wave: int) -> Blocked | None:
@@ -90,44 +90,50 @@ class Overview:
     def _counted(self) -> tuple[list[str], list[str]]:
         """The fleets that roll out or may do so, and those that have failed recently."""
         rolling, failed = [], []
-        for one in self.standings:
-            record = one.record
-            if one.tags is None or (record and record.is_rolling):
-                rolling.append(one.fleet.title)
-            elif one.unfinished == _FAILED and record and record.since:
+        for state in self.fleet_states:
+            record = state.record
+            if state.tags is None or (record and record.is_rolling):
+                rolling.append(state.fleet.title)
+            elif state.unfinished == _FAILED and record and record.since:
                 is_recent = self.read_at - record.since < FAILURE_COUNTS_FOR
-                failed += [one.fleet.title] * is_recent
+                failed += [state.fleet.title] * is_recent
         return rolling, failed
 
     @cached_property
     def _queue(self) -> list[tuple[datetime, str]]:
         return sorted(
-            (one.record.queued_at, one.fleet.ref.id.lower())
-            for one in self.standings
-            if one.record and one.record.queued_at
-            if not (one.fleet.suspended or one.fleet.is_frozen)
+            (state.record.queued_at, state.fleet.ref.id.lower())
+            for state in self.fleet_states
+            if state.record and state.record.queued_at
+            if not (state.fleet.suspended or state.fleet.is_frozen)
         )
 
     def _incomplete(self, wave: int) -> Blocked | None:
-        own = [one for one in self.standings if one.wave == wave]
-        ends = (one.record.done_at for one in own if one.record and one.record.done_at)
-        return self._obstacle(wave, [(one, one.unfinished) for one in own], ends, "the change")
+        own = [state for state in self.fleet_states if state.wave == wave]
+        ends = (state.record.done_at for state in own if state.record and state.record.done_at)
+        return self._obstacle(
+            wave, [(state, state.unfinished) for state in own], ends, "the change"
+        )
 
     def _unproven(self, wave: int, image: str, version: str) -> Blocked | None:
-        states: list[tuple[Standing, str]] = []
+        states: list[tuple[FleetRolloutState, str]] = []
         ends: list[datetime] = []
-        for one in self.standings:
-            if one.wave == wave and _follows(one, image):
-                why, end = _proof(one, image, version, self.read_at)
-                states.append((one, why))
+        for state in self.fleet_states:
+            if state.wave == wave and _follows(state, image):
+                why, end = _proof(state, image, version, self.read_at)
+                states.append((state, why))
                 ends += filter(None, [end])
         return self._obstacle(wave, states, ends, f"version {version}")
 
     def _obstacle(
-        self, wave: int, states: list[tuple[Standing, str]], ends: Iterable[datetime], what: str
+        self,
+        wave: int,
+        states: list[tuple[FleetRolloutState, str]],
+        ends: Iterable[datetime],
+        what: str,
     ) -> Blocked | None:
         name = self.policy.name_of(wave)
-        groups = {why: [one.fleet.title for one, its in states if its == why] for why in _ORDER}
+        groups = {why: [state.fleet.title for state, its in states if its == why] for why in _ORDER}
         if parts := [f"{why}: {_some(names)}" for why, names in groups.items() if names]:
             return Blocked(Prevented.WAVE, f"{name} has not completed {what} ({'; '.join(parts)})")
         last, bake = max(ends, default=None), self.policy.bake_of(wave)
@@ -160,23 +166,25 @@ def build_overview(
     policy: Policy, found: Iterable[tuple[Fleet, Mapping[str, str] | None]], read_at: datetime
 ) -> Overview:
     """Return the overview of fleets with the tags of their scale sets; None for those that could not be read."""
-    standings = (_standing(policy, fleet, tags, read_at) for fleet, tags in found)
-    return Overview(policy, read_at, tuple(sorted(standings, key=lambda one: one.fleet.title)))
+    fleet_states = (_fleet_state(policy, fleet, tags, read_at) for fleet, tags in found)
+    return Overview(
+        policy, read_at, tuple(sorted(fleet_states, key=lambda state: state.fleet.title))
+    )
 
 
-def _standing(
+def _fleet_state(
     policy: Policy, fleet: Fleet, tags: Mapping[str, str] | None, now: datetime
-) -> Standing:
+) -> FleetRolloutState:
     wave = policy.wave_of(fleet.labels)
     if tags is None:
-        return Standing(fleet, wave, _UNREAD, None)
+        return FleetRolloutState(fleet, wave, _UNREAD, None)
     record = parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
     why = _unfinished(fleet, record, progress)
     if fleet.suspended and why in {_ROLLING, _WAITING}:
         why = _SUSPENDED
     # The edit that the others have got may be in the spec that is not accepted.
-    return Standing(fleet, wave, why or _FROZEN * fleet.is_frozen, tags, record, progress)
+    return FleetRolloutState(fleet, wave, why or _FROZEN * fleet.is_frozen, tags, record, progress)
 
 
 def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Progress]) -> str:
@@ -192,27 +200,29 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
     return _WAITING if waits or is_edited(fleet, progress) else ""
 
 
-def _follows(one: Standing, image: str) -> bool:
+def _follows(state: FleetRolloutState, image: str) -> bool:
     """Whether a fleet follows an image. A pool that never had a VM has no version to follow from."""
-    return one.fleet.update.image is not None and any(
+    return state.fleet.update.image is not None and any(
         image_history.image_id(pool.template) == image
-        for pool in one.fleet.pools
-        if one.tags is None or ((its := one.progress.get(key_of_pool(pool.name))) and its.image)
+        for pool in state.fleet.pools
+        if state.tags is None or ((its := state.progress.get(key_of_pool(pool.name))) and its.image)
     )
 
 
-def _proof(one: Standing, image: str, version: str, now: datetime) -> tuple[str, datetime | None]:
+def _proof(
+    state: FleetRolloutState, image: str, version: str, now: datetime
+) -> tuple[str, datetime | None]:
     """Return why a fleet has not proven a version, or when it has."""
-    if one.tags is None:
+    if state.tags is None:
         return _UNREAD, None
     entries = image_history.of_image(
-        image_history.parse_history(tag_values.joined(one.tags, IMAGES), now), image
+        image_history.parse_history(tag_values.joined(state.tags, IMAGES), now), image
     )
-    own = [its for its in one.progress.values() if its.is_followed and its.image == version]
+    own = [its for its in state.progress.values() if its.is_followed and its.image == version]
     if image_history.has_failed(entries, version) or any(its.has_failed for its in own):
         return _FAILED, None
-    wanted = one.fleet.update.image
+    wanted = state.fleet.update.image
     end = None if wanted and version in wanted.skip else image_history.proven_at(entries, version)
     if end:
         return "", end
-    return _ROLLING if own and one.record and one.record.is_rolling else _WAITING, None
+    return _ROLLING if own and state.record and state.record.is_rolling else _WAITING, None

@@ -171,8 +171,8 @@ def _positions(text: bytes, names: frozenset[str]) -> Iterator[int]:
                     yield at
                 at = text.find(name, at + len(name))
         return
-    for stem in {name.rstrip(b"0123456789") for name in encoded}:
-        found = re.finditer(re.escape(stem) + rb"\d*", text)
+    for name_prefix in {name.rstrip(b"0123456789") for name in encoded}:
+        found = re.finditer(re.escape(name_prefix) + rb"\d*", text)
         yield from (one.start() for one in found if one[0] in encoded)
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     """Returns ARM ids that are related to a VM. They may depend on its ``document`` and its ``resources``."""
 
 _LAST_LETTER = chr(0x10FFFF)
-_STEM = re.compile(r"[^_]*-(?=\d{6})|[^_]*")
+_NAME_PREFIX = re.compile(r"[^_]*-(?=\d{6})|[^_]*")
 
 
 @dataclass(slots=True)
@@ -48,8 +48,8 @@ class VmIndex:
         self._related: dict[IdsOf, list[tuple[str, str]]] = {}
         # The keys, sorted. None until the first search by name.
         self._sorted: list[str] | None = None
-        # The stems of the names of disks, by the values of their VMs' tags. None until it is first searched.
-        self._stems: defaultdict[str, set[str]] | None = None
+        # The prefixes of the names of disks, by the values of their VMs' tags. None until it is first searched.
+        self._name_prefixes: defaultdict[str, set[str]] | None = None
         # The order of the VMs. Only these searches need it, so it is empty until the first.
         self._numbers: dict[str, int] = {}
         self._added = 0
@@ -101,8 +101,8 @@ class VmIndex:
             self._members[record.ref.id.lower()][key] = None
             self.usage.add(record, 1)
         self._by_key[key] = record
-        if self._stems is not None:
-            _add_stems(self._stems, record)
+        if self._name_prefixes is not None:
+            _add_name_prefixes(self._name_prefixes, record)
         if self.changes is not None:
             self.changes.put[key] = None
         if (
@@ -181,13 +181,13 @@ class VmIndex:
             keys.update(self._by_key.keys() & shorter)
         return self._oldest_first(keys)
 
-    def stems_with_tag(self, value: str) -> frozenset[str]:
-        """The ``stem_of`` each disk whose VM has this value in a tag. Those of VMs that had it may be among them."""
-        if self._stems is None:
-            self._stems = defaultdict(set)
+    def name_prefixes_with_tag(self, value: str) -> frozenset[str]:
+        """The ``name_prefix_of`` each disk whose VM has this value in a tag. Those of VMs that had it may be among them."""
+        if self._name_prefixes is None:
+            self._name_prefixes = defaultdict(set)
             for record in self._by_key.values():
-                _add_stems(self._stems, record)
-        return frozenset(self._stems.get(value, ()))
+                _add_name_prefixes(self._name_prefixes, record)
+        return frozenset(self._name_prefixes.get(value, ()))
 
     def _oldest_first(self, keys: Iterable[str]) -> list[InstanceRecord]:
         return [self._by_key[key] for key in sorted(set(keys), key=self._numbers.__getitem__)]
@@ -201,18 +201,18 @@ class VmIndex:
                 insort(pairs, (one, key))
 
 
-def stem_of(resource_id: str) -> str:
+def name_prefix_of(resource_id: str) -> str:
     """What the names of similar resources begin with, in lower case: ``web-`` for ``web-000001_OsDisk_1``."""
-    found = _STEM.match(resource_id.rpartition("/")[2].lower())
+    found = _NAME_PREFIX.match(resource_id.rpartition("/")[2].lower())
     return sys.intern(found[0]) if found else ""
 
 
-def _add_stems(stems: defaultdict[str, set[str]], record: InstanceRecord) -> None:
+def _add_name_prefixes(name_prefixes: defaultdict[str, set[str]], record: InstanceRecord) -> None:
     for part in record.resources:
         if "/networkinterfaces/" not in part.id.lower():
-            stem = stem_of(part.id)
+            name_prefix = name_prefix_of(part.id)
             for value in record.tags.values():
-                stems[value].add(stem)
+                name_prefixes[value].add(name_prefix)
 
 
 def _other_names(record: InstanceRecord) -> Iterator[str]:
