@@ -14,6 +14,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.status.alerts import Kind, find_alerts
 from controller.core.status.conditions import PassFacts, StopCause, conditions_after
 from controller.engine.hooks.hook_definition import HookDefinition
+from controller.engine.observe.certificate_files import expiry
 from controller.engine.observe.lookups import Lookups
 from controller.engine.reconciler import apply_plan, run_pass
 from providers.catalog import Catalog, NetworkFacts, SubnetFacts
@@ -326,3 +327,13 @@ def test_certificates(tmp_path: Path) -> None:
         f"the certificate in AZURE_CLIENT_CERTIFICATE_PATH expires on {last}; renew it",
         f"the CA certificate of hook own expires on {last}; renew it",
     ]
+
+
+@pytest.mark.parametrize("is_bundle", [False, True])
+def test_commented_out_certificate_hides_no_expiry(tmp_path: Path, *, is_bundle: bool) -> None:
+    """A file in which a certificate is commented out, as OpenSSL allows, still has its expiry."""
+    file, _ = make_certificates(tmp_path, "127.0.0.1", datetime(2026, 11, 1, tzinfo=UTC))
+    pem = file.read_bytes()
+    last = x509.load_pem_x509_certificate(pem).not_valid_after_utc.date()
+    file.write_bytes(pem + b"".join(b"# " + line for line in pem.splitlines(keepends=True)))
+    assert expiry(file, is_bundle=is_bundle) == last
