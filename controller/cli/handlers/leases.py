@@ -137,6 +137,9 @@ class FleetLeases:
         except CompositionError as error:
             code = FAILURE_CODES.get(error.verdict, Exit.ERROR)
             raise CommandError(str(error), code=code) from error
+        if self.settings.is_leased:
+            # An import cannot be cancelled. Within a change, it could delay the request until the lease has ended.
+            self.composition.preload()
         provider = with_lease(self.composition.provider, fleet_lease, self.composition.clock)
         services = fenced_services(
             self.composition.services,

@@ -9,20 +9,22 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.cli.handlers.leases import LeaseOptions
+from controller.cli.handlers.leases import FleetLeases, LeaseOptions
 from controller.cli.options.definitions import ProviderOptions
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import key_of
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
-from controller.engine.setup.leases import this_process
+from controller.engine.setup.compose import Composition
+from controller.engine.setup.leases import LeaseSettings, this_process
 from controller.engine.system.clock import WallClock
 from controller.engine.system.file_locks import HostLocks
 from providers.leases import Holder
+from providers.simulated.provider import SimulatedProvider
 from tests.cli.command_line import Shell
 from tests.cli.commands.test_azure_commands import Arm, serving
 from tests.engine.lease.test_lease_stores import leases_at
 from tests.harness.fakes.azurite import KEY, Azurite
-from tests.providers.region_setup import REF
+from tests.providers.region_setup import REF, a_region
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -143,6 +145,21 @@ def test_lease_is_released_at_the_end(shell: Shell, arm: Arm, azurite: Azurite) 
 
     asyncio.run(seen())
     assert shell.run("reconcile", spec, *options, env=env).code == 0
+
+
+def test_sdk_is_imported_before_a_lease_is_relied_on(azurite: Azurite) -> None:
+    """A command with a lease imports the SDK before its work, so that no import delays a change after the lease was checked."""
+    steps: list[str] = []
+
+    async def work(_composition: Composition) -> None:
+        steps.append("work")
+
+    provider = SimulatedProvider(a_region())
+    composition = Composition(provider, WallClock(), preload=lambda: steps.append("import"))
+    environment = {"AZURE_STORAGE_KEY": KEY}
+    settings = LeaseSettings(azurite.container("import"), "reconcile", environment=environment)
+    FleetLeases(composition, settings, fleets=()).run(work)
+    assert steps == ["import", "work"]
 
 
 def test_held_lease_stops_a_command(shell: Shell, arm: Arm, azurite: Azurite) -> None:
