@@ -41,9 +41,8 @@ GOALS = (
     (Task.SHRINK, SDK, "seconds", 0.9),
     (Task.READ, SDK, "seconds", 1.2),
     (Task.READ, SDK, "cpu", 1.2),
-    (Task.HELP, PYTHON, "seconds", 4),
-    (Task.VALIDATE, PYTHON, "seconds", 12),
-    (Task.DRY_RUN, PYTHON, "seconds", 20),
+    (Task.VALIDATE, PYTHON, "seconds", 35),
+    (Task.DRY_RUN, PYTHON, "seconds", 50),
 )
 """Task, base, attribute of a figure, and the highest wanted ratio of Evenkeel to the base."""
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Annotated
 
-import click
-
 from controller.cli.config.fields import (
     NAME,
     Command,
@@ -25,11 +23,9 @@ from controller.spec.yaml.nodes import MappingNode, Node, is_null
 from controller.spec.yaml.source import Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
     from pathlib import Path
 
-    from controller.engine.metric_sources.definition import MetricDefinition
-    from controller.engine.notifications.receiver import Receiver
     from controller.spec.diagnostic import Span
 
 KEY = "hooks"
@@ -59,27 +55,6 @@ class _Hook(ConfigModel):
     token_file: Text = ""
     token_env: Variable = ""
     ca_file: Text = ""
-
-
-def configured_hooks() -> Mapping[str, HookDefinition]:
-    """Return the hooks of the config file that the running command has read."""
-    context = click.get_current_context(silent=True)
-    config = context.meta.get("evenkeel.config") if context else None
-    return {} if config is None else dict(config.hooks)
-
-
-def configured_metrics() -> Mapping[str, MetricDefinition] | None:
-    """Return the metrics of the config file that the running command has read; None without such a section."""
-    context = click.get_current_context(silent=True)
-    config = context.meta.get("evenkeel.config") if context else None
-    return None if config is None else config.metrics
-
-
-def configured_receivers() -> Mapping[str, Receiver]:
-    """Return the receivers of the config file that the running command has read."""
-    context = click.get_current_context(silent=True)
-    config = context.meta.get("evenkeel.config") if context else None
-    return {} if config is None else dict(config.receivers)
 
 
 def read_hooks(node: Node, directory: Path) -> tuple[dict[str, HookDefinition], list[Problem]]:

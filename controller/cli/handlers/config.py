@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from controller.cli.config.hooks import configured_receivers
+from controller.cli.config.current import configured_receivers
 from controller.cli.handlers.receivers import check_urls, send_test
 from controller.cli.output.config_text import config_document, config_lines
 from controller.cli.output.exit_codes import CommandError, Exit

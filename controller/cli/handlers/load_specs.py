@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.cli.config.hooks import configured_hooks, configured_metrics
-from controller.cli.config.loaded_fleets import remember_fleets
+from controller.cli.config.current import configured_hooks, configured_metrics, remember_fleets
 from controller.cli.output.diagnostics import render_text
 from controller.cli.output.exit_codes import CommandError
 from controller.core.acceptance import labels

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.config.hooks import configured_hooks
+from controller.cli.config.current import configured_hooks
 from controller.cli.config.loaded_fleets import configured_costs, configured_waves
 from controller.cli.options.prices import configured_prices
 from controller.cli.output.exit_codes import CommandError, Exit

@@ -24,7 +24,6 @@ from controller.core.cost.estimate import with_cost
 from controller.core.later_steps import with_later_steps
 from controller.core.protection.approvals import is_token_of
 from controller.engine.converge import converge
-from controller.engine.daemon.pass_log import PassLog
 from controller.engine.execute.manager_record import end_command
 from controller.engine.observe.other_fleets import fleets_of_command
 from controller.engine.reconciler import reconcile_once
@@ -260,6 +259,8 @@ def _with_log(
 def _log(printer: Printer, reports: Sequence[PassReport]) -> None:
     if not printer.verbose and printer.log_format == "console":
         return
+    from controller.engine.daemon.pass_log import PassLog  # noqa: PLC0415 -- structlog is slow to import
+
     log = PassLog(
         "json" if printer.log_format == "json" else "console", details=printer.verbose > 0
     )

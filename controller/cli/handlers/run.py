@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
-from controller.cli.config.hooks import configured_hooks, configured_metrics, configured_receivers
+from controller.cli.config.current import configured_hooks, configured_metrics, configured_receivers
 from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.handlers.receivers import check_urls, start_notifications

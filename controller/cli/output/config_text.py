@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from controller.cli.config.hooks import configured_metrics, configured_receivers
+from controller.cli.config.current import configured_metrics, configured_receivers
 from controller.cli.config.settings import setting_values
 from controller.cli.output.columns import print_columns
 from controller.formats.redact import redact, redact_text
