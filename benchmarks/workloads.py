@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, key_of
-from controller.core.disruption.marks import Mark, format_marks
+from controller.core.disruption.disruption_records import DisruptionRecord, format_records
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
 from controller.core.model.reasons import Reason
@@ -78,8 +78,10 @@ def plan_rollout() -> Work:
     old = [replace(one, fingerprint="v1:old") for one in seen.members[:500]]
     (pool,) = fleet.pools
     progress = Progress(key_of_pool(pool.name), digest_of(version_of(pool)), State.ROLLING)
-    marks = format_marks(Mark(str(serial), Reason.DRIFTED) for serial in range(1, 51))
-    set_tags = {tags.ROLLOUT: progress.text, tags.LEAVING: marks}
+    disruption_tag = format_records(
+        DisruptionRecord(str(serial), Reason.DRIFTED) for serial in range(1, 51)
+    )
+    set_tags = {tags.ROLLOUT: progress.text, tags.LEAVING: disruption_tag}
     scale_set = ScaleSet("", ProvisioningState.SUCCEEDED, ZONES, 1, set_tags)
     seen = replace(seen, members=(*old, *seen.members[500:]), scale_set=scale_set)
     return lambda: plan(fleet, seen, Memory(), NOW)

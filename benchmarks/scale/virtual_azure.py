@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from benchmarks.large_region import filled_emulator, filled_region, spec_text, write_specs
-from controller.core.disruption.marks import Mark, format_marks
+from controller.core.disruption.disruption_records import DisruptionRecord, format_records
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import DISRUPTIONS
 from controller.engine.daemon.daemon import WORKERS
@@ -133,7 +133,7 @@ class VirtualAzure:
 
     def request_replacement(self, fleet: str) -> None:
         """Write the tag of ``evenkeel replace`` for the first VM of a fleet."""
-        self.tag(fleet, DISRUPTIONS, format_marks([Mark("1", Reason.ASKED)]))
+        self.tag(fleet, DISRUPTIONS, format_records([DisruptionRecord("1", Reason.ASKED)]))
 
     async def until(self, condition: Callable[[], object], step: float = 0.2) -> float:
         """Check a condition every ``step`` seconds until it holds, and return the seconds that it took."""

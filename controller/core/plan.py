@@ -21,9 +21,9 @@ from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
 from controller.core.cost import planning as cost
 from controller.core.disruption import (
-    mark_updates,
     marking,
     quarantine,
+    record_updates,
     replacement,
     scale_in_drain,
 )
@@ -252,9 +252,9 @@ PHASES = (
     PlanPhase("delete the VMs of removed pools", Mode.NORMAL, _empty_removed_pools),
     # After the scale-in and removed pools: it withdraws their deletions of VMs that are not drained yet.
     PlanPhase("drain VMs before their deletion", Mode.NORMAL, _drain_before_deletion),
-    # After replacements and drains: it stores their marks, and ends those that no phase has continued.
-    PlanPhase("begin new disruptions and record all", Mode.NORMAL, mark_updates.update_marks),
-    # After replacements, which put failed VMs into its record, and after the marks: their stages tell which drains are over.
+    # After replacements and drains: it stores their disruption records, and ends those that no phase has continued.
+    PlanPhase("begin new disruptions and record all", Mode.NORMAL, record_updates.update_records),
+    # After replacements, which put failed VMs into its record, and after the disruption records: their stages tell which drains are over.
     PlanPhase(
         "begin and end quarantines", Mode.NORMAL, quarantine.advance, applies=quarantine.is_in_use
     ),
@@ -271,7 +271,7 @@ PHASES = (
         applies=lambda context: context.fleet.grows_after_zone_loss,
     ),
     PlanPhase("report drift", Mode.OBSERVE_ONLY | Mode.NORMAL, drift.report),
-    # After drains and marks: it deallocates VMs that the scale-in would delete now, and adds to the marks.
+    # After drains and disruption records: it deallocates VMs that the scale-in would delete now, and adds to these records.
     PlanPhase("refill warm pools", Mode.NORMAL, _refill_warm_pools),
     # --- What follows from the steps so far ---
     # After failed VMs and repairs: it gets what they leave of the limit on deletions that no spec asks for.

@@ -169,7 +169,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             deleted=_requested_deletions(context, draft),
         ),
         rollout=None if is_passive else advance.new_tag_value(context),
-        leaving=draft.leaving,
+        leaving=draft.disruption_tag,
         records=(
             *draft.records.items(),
             *planning.new_records(context, plan),

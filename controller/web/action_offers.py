@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from controller.core.acceptance.accepted_specs import FreezeReason
-from controller.core.disruption.marks import key_of, read_marks
+from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.model.reasons import Prevented
 from controller.core.status.spec_match import DRAINED, ROLLED_BACK
 from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
@@ -171,6 +171,6 @@ def _requested(state: FleetState, reason: str) -> str | None:
     """Return a VM that a person has drained, or else whose replacement a person has asked for."""
     observed = state.last_plan_report.observed if state.last_plan_report else None
     action = "Drain" if reason == DRAINED else "Replace"
-    marks = read_marks(observed) if observed else ()
-    keys = {one.key for one in marks if one.is_by_person and one.action == action}
+    records = read_records(observed) if observed else ()
+    keys = {one.key for one in records if one.is_by_person and one.action == action}
     return next((one.name for one in _members(state) if key_of(one) in keys), None)

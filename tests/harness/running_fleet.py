@@ -13,7 +13,7 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
 from controller.core.rollout import control
@@ -123,11 +123,11 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Pass:
-    """A pass, and the marks and the VMs of each zone after it."""
+    """A pass, and the disruption records and the VMs of each zone after it."""
 
     minute: float
     report: PassReport
-    marks: Mapping[str, marks.Mark]
+    disruption_records: Mapping[str, disruption_records.DisruptionRecord]
     zones: Counter[str | None]
 
 
@@ -215,8 +215,12 @@ class RunningFleet:
         """Write the request of a command for single VMs."""
         observed = self.preview().observed
         members = [one for one in observed.members if one.name in names]
-        found = marks.request(marks.read_marks(observed), members, action)
-        self.write_tags(tag_values.with_value(self.tags, tags.LEAVING, marks.format_marks(found)))
+        found = disruption_records.request(
+            disruption_records.read_records(observed), members, action
+        )
+        self.write_tags(
+            tag_values.with_value(self.tags, tags.LEAVING, disruption_records.format_records(found))
+        )
 
     def command(self, name: str) -> None:
         """Write what ``evenkeel rollout NAME`` writes."""
@@ -315,7 +319,7 @@ class RunningFleet:
             self.fleet, self.provider, clock, memory=self.memory, services=self.services
         )
         self.memory = report.memory
-        self.passes.append(Pass(self.minute, report, self.marks, self.zones))
+        self.passes.append(Pass(self.minute, report, self.disruption_records, self.zones))
         assert not report.incident, f"{report.incident.trace}\n{self.transcript()}"
         assert not report.violations, f"{report.violations}\n{self.transcript()}"
         return report
@@ -398,9 +402,9 @@ class RunningFleet:
         return dict(found.tags) if found else {}
 
     @property
-    def marks(self) -> dict[str, marks.Mark]:
-        """The marks of the VMs in ``vms``, without requests that wait for their turn."""
-        found = marks.parse_marks(tag_values.joined(self.tags, tags.LEAVING))
+    def disruption_records(self) -> dict[str, disruption_records.DisruptionRecord]:
+        """The disruption records of the VMs in ``vms``, without requests that wait for their turn."""
+        found = disruption_records.parse_records(tag_values.joined(self.tags, tags.LEAVING))
         named = {vm(int(one.key)) if one.key.isdecimal() else one.key: one for one in found}
         vms = self.vms
         return {name: one for name, one in named.items() if name in vms and not one.waits}

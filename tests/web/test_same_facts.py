@@ -17,7 +17,7 @@ from controller.cli.output.plan_text import plan_text
 from controller.cli.output.progress import activity
 from controller.cli.output.screen import Screen
 from controller.core.context.planning_context import build_context
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.disruption.causes import CAUSES
 from controller.core.model import tags
 from controller.core.model.disruptions import Stage
@@ -76,7 +76,9 @@ def control(life: Lifecycle, command: Command) -> None:
 
 def ask(life: Lifecycle) -> None:
     member = life.view.observed_fleet.observed.owned[0]
-    life.set_tags({tags.LEAVING: marks.format_marks(marks.request((), [member]))})
+    life.set_tags(
+        {tags.LEAVING: disruption_records.format_records(disruption_records.request((), [member]))}
+    )
 
 
 def break_template(life: Lifecycle) -> None:

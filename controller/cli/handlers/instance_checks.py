@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.cli.output.exit_codes import CommandError
-from controller.core.disruption import marks, remaining_budget
+from controller.core.disruption import disruption_records, remaining_budget
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import LEAVING
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from controller.cli.output.printer import Printer
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.spec.values import Action
     from providers.base import Document
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 WHO_ACTS = "The daemon starts within a minute. Without a daemon, run evenkeel reconcile with --until-converged."
 
 _SPARE = 48
-"""Characters of the tag that requests leave free. A mark grows when its turn comes, and repairs need marks, too."""
+"""Characters of the tag that requests leave free. A disruption record grows when its turn comes, and repairs need records, too."""
 
 
 def find_member(
@@ -62,50 +62,57 @@ def find_member(
     return found
 
 
-def has_room(context: PlanningContext, wanted: Sequence[Mark]) -> bool:
-    """Whether the tag has room for these marks, also when the work on their VMs advances."""
-    members = {marks.key_of(one): one for one in context.observed.owned}
+def has_room(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> bool:
+    """Whether the tag has room for these disruption records, also when the work on their VMs advances."""
+    members = {disruption_records.key_of(one): one for one in context.observed.owned}
 
-    def length(mark: Mark) -> int:
-        grows = mark.key in members and mark.reason is not None and not mark.waits
+    def length(record: DisruptionRecord) -> int:
+        grows = record.key in members and record.reason is not None and not record.waits
         return max(
-            len(mark.text) + 1,
-            remaining_budget.full_length(context, members[mark.key], mark.action) if grows else 0,
+            len(record.text) + 1,
+            remaining_budget.full_length(context, members[record.key], record.action)
+            if grows
+            else 0,
         )
 
-    before = sum(map(length, marks.read_marks(context.observed)))
+    before = sum(map(length, disruption_records.read_records(context.observed)))
     return sum(map(length, wanted)) <= max(before, remaining_budget.tag_room(context) - _SPARE)
 
 
-def marks_value(context: PlanningContext, wanted: Sequence[Mark]) -> dict[str, str]:
-    """Return the tag with these marks. Raises ``CommandError`` if it has no room for them."""
+def records_value(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> dict[str, str]:
+    """Return the tag with these disruption records. Raises ``CommandError`` if it has no room for them."""
     if not has_room(context, wanted):
         raise CommandError(
             f"too many instances of {context.fleet.title} have requests: the tag {LEAVING} is full",
             hint="wait until some are carried out, or withdraw some with --cancel",
         )
-    return {LEAVING: marks.format_marks(wanted)}
+    return {LEAVING: disruption_records.format_records(wanted)}
 
 
-def with_mark(context: PlanningContext, member: Member, mark: Mark | None) -> dict[str, str]:
-    """Return the tag with another mark in place of that of a VM, or without it."""
-    key = marks.key_of(member)
-    found = (mark if one.key == key else one for one in marks.read_marks(context.observed))
-    return {LEAVING: marks.format_marks(filter(None, found))}
+def with_record(
+    context: PlanningContext, member: Member, record: DisruptionRecord | None
+) -> dict[str, str]:
+    """Return the tag with another disruption record in place of that of a VM, or without it."""
+    key = disruption_records.key_of(member)
+    found = (
+        record if one.key == key else one
+        for one in disruption_records.read_records(context.observed)
+    )
+    return {LEAVING: disruption_records.format_records(filter(None, found))}
 
 
 def overridden(context: PlanningContext, member: Member, action: Action) -> Iterator[str]:
-    """Say which request for a VM is lost by a new one: each VM has one mark."""
-    mark = context.marks.get(member.name)
+    """Say which request for a VM is lost by a new one: each VM has one disruption record."""
+    record = context.disruption_records.get(member.name)
     if (
-        mark is None
-        or mark.action is action
-        or mark.acted_at
-        or (mark.drained_at and mark.is_by_person and not mark.waits)
+        record is None
+        or record.action is action
+        or record.acted_at
+        or (record.drained_at and record.is_by_person and not record.waits)
     ):
         return
-    if mark.reason in {Reason.ASKED, Reason.OPERATION}:
-        yield f"This takes the place of the earlier request for {member.name} ({mark.action})."
+    if record.reason in {Reason.ASKED, Reason.OPERATION}:
+        yield f"This takes the place of the earlier request for {member.name} ({record.action})."
 
 
 def next_pass(context: PlanningContext) -> str:

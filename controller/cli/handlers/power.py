@@ -1,6 +1,6 @@
 """The commands ``start``, ``stop``, ``deallocate``, ``restart``, ``redeploy``, ``reimage`` and ``drain``, each for one VM.
 
-The mark of the VM is written before the request is sent. So a daemon, or a second command, counts the VM as out of service
+The disruption record of the VM is written before the request is sent. So a daemon, or a second command, counts the VM as out of service
 before Azure shows that.
 """
 
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.handlers import instance_checks
 from controller.cli.handlers.fleet_context import context_of
-from controller.cli.handlers.instance_checks import find_member, marks_value, with_mark
+from controller.cli.handlers.instance_checks import find_member, records_value, with_record
 from controller.cli.handlers.load_specs import select_one
 from controller.cli.handlers.scale_set_tags import (
     CommandOptions,
@@ -21,7 +21,7 @@ from controller.cli.handlers.scale_set_tags import (
     refused,
 )
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.core.disruption import drain, marks, power
+from controller.core.disruption import disruption_records, drain, power
 from controller.core.disruption.actions import POWER_OPERATIONS
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from controller.cli.handlers.scale_set_tags import FleetAccess
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
@@ -95,7 +95,7 @@ def operate(request: PowerRequest) -> int:
 
 
 async def carry_out(request: PowerRequest, fleet: Fleet, access: FleetAccess) -> Decision:
-    """Write the mark, then send the request if it is due. Raises ``CommandError``."""
+    """Write the disruption record, then send the request if it is due. Raises ``CommandError``."""
     is_start = request.action is Action.START
     report = await access.observe(fleet, by_name=not request.cancel)
     drained = _drained(report)
@@ -143,8 +143,8 @@ def _drained(report: PassReport) -> set[str]:
 def _decide(
     request: PowerRequest, context: PlanningContext, member: Member, *, is_drained: bool
 ) -> Decision:
-    action, mark = request.action, context.marks.get(member.name)
-    is_changing = mark is not None and mark.is_in_progress(member.instance, context.now)
+    action, record = request.action, context.disruption_records.get(member.name)
+    is_changing = record is not None and record.is_in_progress(member.instance, context.now)
     if (
         action is Action.START
         and member.instance.power_state is PowerState.RUNNING
@@ -162,58 +162,70 @@ def _decide(
                 f"{member.name} cannot be drained while the spec suspends or removes its fleet",
                 hint=f"to {request.verb} it without a drain, add --force",
             )
-        # The mark of an earlier stop would make this one look complete, although somebody has started the VM since.
+        # The disruption record of an earlier stop would make this one look complete, although somebody has started the VM since.
         present = (
             replace(one, acted_at=None, waits=True)
-            if one == mark and one.acted_at and not is_changing
+            if one == record and one.acted_at and not is_changing
             else one
-            for one in marks.read_marks(context.observed)
+            for one in disruption_records.read_records(context.observed)
         )
-        wanted = marks.request(tuple(present), [member], action)
+        wanted = disruption_records.request(tuple(present), [member], action)
         first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
         return Decision(
             member,
             _RECORDED,
-            marks_value(context, wanted),
+            records_value(context, wanted),
             (first, instance_checks.WHO_ACTS, *notes),
         )
-    wanted = _marks_now(context, member, action)
+    wanted = _records_now(context, member, action)
     if action is Action.START and not instance_checks.has_room(context, wanted):
         return Decision(member, _REQUESTED, {})
     return Decision(
         member,
         _RECORDED if action is Action.DRAIN else _REQUESTED,
-        marks_value(context, wanted),
+        records_value(context, wanted),
         notes,
     )
 
 
-def _marks_now(context: PlanningContext, member: Member, action: Action) -> tuple[Mark, ...]:
-    """Return the marks for work that begins at once. A drain keeps a person's stop, so that repair does not start the VM later."""
-    mark = context.marks.get(member.name)
-    if action is not Action.DRAIN or mark is None or not (mark.is_by_person and mark.acted_at):
-        return power.marks_before_request(context, member, action)
-    drained = replace(mark.draining(context.now), stays_drained=True)
+def _records_now(
+    context: PlanningContext, member: Member, action: Action
+) -> tuple[DisruptionRecord, ...]:
+    """Return the disruption records for work that begins at once. A drain keeps a person's stop, so that repair does not start the VM later."""
+    record = context.disruption_records.get(member.name)
+    if (
+        action is not Action.DRAIN
+        or record is None
+        or not (record.is_by_person and record.acted_at)
+    ):
+        return power.records_before_request(context, member, action)
+    drained = replace(record.draining(context.now), stays_drained=True)
     return tuple(
-        drained if one.key == mark.key else one for one in marks.read_marks(context.observed)
+        drained if one.key == record.key else one
+        for one in disruption_records.read_records(context.observed)
     )
 
 
 def _already_running(context: PlanningContext, member: Member) -> Decision:
     """Decide about the start of a VM that runs. It must not be switched off later for an earlier request."""
-    mark, runs = context.marks.get(member.name), "It is already running."
-    if mark is None or not mark.is_by_person or mark.action is Action.DRAIN or mark.acted_at:
+    record, runs = context.disruption_records.get(member.name), "It is already running."
+    if (
+        record is None
+        or not record.is_by_person
+        or record.action is Action.DRAIN
+        or record.acted_at
+    ):
         return Decision(member, _UNCHANGED, {}, (runs,))
     notes = (
-        f"{runs} The request to {mark.action.lower()} it is withdrawn.",
-        *_restoration(context, mark),
+        f"{runs} The request to {record.action.lower()} it is withdrawn.",
+        *_restoration(context, record),
     )
-    return Decision(member, _RECORDED, with_mark(context, member, mark.ended()), notes)
+    return Decision(member, _RECORDED, with_record(context, member, record.ended()), notes)
 
 
-def _restoration(context: PlanningContext, mark: Mark) -> tuple[str, ...]:
+def _restoration(context: PlanningContext, record: DisruptionRecord) -> tuple[str, ...]:
     """Say that a pass has to undo the drain of a VM whose request ends."""
-    is_restored = mark.has_no_traffic and not mark.stays_drained
+    is_restored = record.has_no_traffic and not record.stays_drained
     return ("Its drain is undone.", instance_checks.next_pass(context)) if is_restored else ()
 
 
@@ -244,44 +256,48 @@ def _drains_first(request: PowerRequest, context: PlanningContext, member: Membe
 
 def _afterwards(request: PowerRequest, context: PlanningContext, member: Member) -> Iterator[str]:
     """Say what lasts after the command."""
-    target, mark = f"{context.fleet.title}/{member.name}", context.marks.get(member.name)
+    target = f"{context.fleet.title}/{member.name}"
+    record = context.disruption_records.get(member.name)
     if request.action is Action.DRAIN:
         pool, wanted = context.pools.get(member.name), context.fleet.drain
         template = member.template or (pool.template if pool else None)
         if not (template and any(backend_pools_in(template))) and not (wanted and wanted.hooks):
             yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."
         yield instance_checks.next_pass(context)
-    if request.action is Action.DRAIN or (mark and _is_drained_by_person(mark)):
+    if request.action is Action.DRAIN or (record and _is_drained_by_person(record)):
         yield f"It stays drained until `evenkeel drain {target} --cancel`."
-    elif request.action is Action.START and mark:
-        yield from _restoration(context, mark)
+    elif request.action is Action.START and record:
+        yield from _restoration(context, record)
 
 
-def _is_drained_by_person(mark: Mark) -> bool:
-    return mark.stays_drained or (mark.reason is Reason.ASKED and mark.action is Action.DRAIN)
+def _is_drained_by_person(record: DisruptionRecord) -> bool:
+    return record.stays_drained or (record.reason is Reason.ASKED and record.action is Action.DRAIN)
 
 
 def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -> Decision:
-    """End a drain, or withdraw a request that was not sent. Marks of other commands and of the controller stay."""
-    mark = context.marks.get(member.name)
-    if mark and mark.stays_drained and request.action is Action.DRAIN:
-        note = f"It gets traffic again when it runs after the other request ({mark.action})."
+    """End a drain, or withdraw a request that was not sent. Records of other commands and of the controller stay."""
+    record = context.disruption_records.get(member.name)
+    if record and record.stays_drained and request.action is Action.DRAIN:
+        note = f"It gets traffic again when it runs after the other request ({record.action})."
         return Decision(
             member,
             _WITHDRAWN,
-            with_mark(context, member, replace(mark, stays_drained=False)),
+            with_record(context, member, replace(record, stays_drained=False)),
             (note,),
         )
-    if mark is None or (mark.reason, mark.action) != (Reason.ASKED, request.action):
+    if record is None or (record.reason, record.action) != (Reason.ASKED, request.action):
         return Decision(member, _UNCHANGED, {}, (f"There is no request to {request.verb} it.",))
-    if mark.acted_at is not None:
+    if record.acted_at is not None:
         raise CommandError(
             f"the request to {request.verb} {member.name} was already sent to Azure",
             hint=f"to undo it, run `evenkeel start {context.fleet.title}/{member.name}`"
-            * mark.is_by_person,
+            * record.is_by_person,
         )
     return Decision(
-        member, _WITHDRAWN, with_mark(context, member, mark.ended()), _restoration(context, mark)
+        member,
+        _WITHDRAWN,
+        with_record(context, member, record.ended()),
+        _restoration(context, record),
     )
 
 
@@ -308,15 +324,21 @@ async def _send(
 async def _take_back(
     request: PowerRequest, access: FleetAccess, before: PlanningContext, member: Member
 ) -> None:
-    """Give a VM the mark that it had before a request that Azure refused, unless another process has changed it since."""
-    key = marks.key_of(member)
+    """Give a VM the disruption record that it had before a request that Azure refused, unless another process has changed it since."""
+    key = disruption_records.key_of(member)
     written = next(
-        one for one in power.marks_before_request(before, member, request.action) if one.key == key
+        one
+        for one in power.records_before_request(before, member, request.action)
+        if one.key == key
     )
 
     def values(context: PlanningContext) -> dict[str, str]:
-        is_own = context.marks.get(member.name) == written
-        return with_mark(context, member, before.marks.get(member.name)) if is_own else {}
+        is_own = context.disruption_records.get(member.name) == written
+        return (
+            with_record(context, member, before.disruption_records.get(member.name))
+            if is_own
+            else {}
+        )
 
     why = f"takes back the request to {request.verb} {member.name}, which has failed"
     try:

@@ -11,7 +11,7 @@ from controller.cli.handlers.fleet_context import context_of
 from controller.cli.handlers.load_specs import select_one
 from controller.cli.handlers.scale_set_tags import CommandOptions, TagChange, open_access
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.core.disruption import marks, power
+from controller.core.disruption import disruption_records, power
 from controller.core.disruption.quarantine_record import (
     MAX_VMS,
     Entry,
@@ -96,7 +96,7 @@ def _member(request: QuarantineRequest, context: PlanningContext) -> Member:
 
 def _requested(request: QuarantineRequest, context: PlanningContext) -> dict[str, str]:
     member, entries = _member(request, context), read_entries(context.observed)
-    key, until = marks.key_of(member), request.until(context.now)
+    key, until = disruption_records.key_of(member), request.until(context.now)
     if member in context.observed.quarantined:
         entries[key] = replace(entries[key], until=until, has_failed=False)
         return {QUARANTINE: format_entries(entries.values())}
@@ -107,9 +107,9 @@ def _requested(request: QuarantineRequest, context: PlanningContext) -> dict[str
             f"fleet {context.fleet.title} already has {MAX_VMS} VMs in quarantine",
             hint="end one earlier: repeat the command for it with --for 1m",
         )
-    drained = power.marks_before_request(context, member, Action.DRAIN)
+    drained = power.records_before_request(context, member, Action.DRAIN)
     return {
-        **instance_checks.marks_value(context, drained),
+        **instance_checks.records_value(context, drained),
         QUARANTINE: format_entries(entries.values()),
     }
 
@@ -143,13 +143,13 @@ def _check_member(request: QuarantineRequest, context: PlanningContext, member: 
 
 def _cancelled(request: QuarantineRequest, context: PlanningContext) -> dict[str, str]:
     member, entries = _member(request, context), read_entries(context.observed)
-    key = marks.key_of(member)
+    key = disruption_records.key_of(member)
     if entries.pop(key, None) is None:
         raise CommandError(f"{member.name} is not in quarantine")
-    others = (one for one in marks.read_marks(context.observed) if one.key != key)
-    wanted = (*others, marks.Mark(key, Reason.DRAIN_ENDED, restoring=True))
+    others = (one for one in disruption_records.read_records(context.observed) if one.key != key)
+    wanted = (*others, disruption_records.DisruptionRecord(key, Reason.DRAIN_ENDED, restoring=True))
     return {
-        **instance_checks.marks_value(context, wanted),
+        **instance_checks.records_value(context, wanted),
         QUARANTINE: format_entries(entries.values()),
     }
 

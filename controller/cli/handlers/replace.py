@@ -13,7 +13,7 @@ from controller.cli.handlers.pass_results import exit_code
 from controller.cli.handlers.reconcile_output import Result, print_result
 from controller.cli.handlers.scale_set_tags import CommandOptions, TagChange, open_access
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.core.disruption import marks, power
+from controller.core.disruption import disruption_records, power
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tag_values
 from controller.core.model.reasons import REPLACEMENTS
@@ -113,26 +113,26 @@ def _members(
 def _new_tags(
     request: ReplacementRequest, context: PlanningContext, members: Sequence[Member]
 ) -> dict[str, str]:
-    present = marks.read_marks(context.observed)
+    present = disruption_records.read_records(context.observed)
     if request.cancel:
         # A VM that a person has stopped or drained stays so.
         kept = _replaced_among(context, members)
         left = power.with_stops(
-            marks.withdraw(present, kept), power.stopped_among(kept), context.now
+            disruption_records.withdraw(present, kept), power.stopped_among(kept), context.now
         )
-        return {LEAVING: marks.format_marks(left)}
+        return {LEAVING: disruption_records.format_records(left)}
     if not request.delete_data_disks:
         for member in members:
             _check_data_disks(member)
-    return instance_checks.marks_value(context, marks.request(present, members))
+    return instance_checks.records_value(context, disruption_records.request(present, members))
 
 
 def _replaced_among(context: PlanningContext, members: Sequence[Member]) -> list[Member]:
-    found = ((one, context.marks.get(one.name)) for one in members)
+    found = ((one, context.disruption_records.get(one.name)) for one in members)
     return [
         one
-        for one, mark in found
-        if mark and mark.action is Action.REPLACE and mark.reason in REPLACEMENTS
+        for one, record in found
+        if record and record.action is Action.REPLACE and record.reason in REPLACEMENTS
     ]
 
 

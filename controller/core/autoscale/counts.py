@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.off_hours import lowest_count
 from controller.core.autoscale.replicas import PoolCount, format_counts, parse_counts
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.migration import share
 from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
@@ -213,7 +213,7 @@ def _count(
     fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
 ) -> Counter[str]:
     pools = _assigned(fleet, members, stored, observed.observed_at)
-    replaced = marks.marks_by_name(observed).keys() & {
+    replaced = disruption_records.records_by_name(observed).keys() & {
         one.instance.tags.get(tags.REPLACES) for one in members
     }
     if fleet.grows_after_zone_loss:

@@ -106,8 +106,12 @@ def _members(
     excused = {name for name, _ in remembered.starting} | context.lost
     if not fleet.is_frozen:
         excused.update(one.member.name for one in selection.new)
-    excused.update(one.member.name for one in selection.active if not one.mark.is_by_person)
-    excused.update(name for name, mark in context.marks.items() if mark.reason in _LEAVING_SERVICE)
+    excused.update(one.member.name for one in selection.active if not one.record.is_by_person)
+    excused.update(
+        name
+        for name, record in context.disruption_records.items()
+        if record.reason in _LEAVING_SERVICE
+    )
     members = context.members_of(pool, context.by_phase.active)
     stuck = sum(
         context.serving[one.name] is Answer.NO and one.name not in excused for one in members

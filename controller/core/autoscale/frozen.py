@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import Decisions
-from controller.core.disruption import mark_updates
+from controller.core.disruption import record_updates
 from controller.core.disruption.outcome import Outcomes
 from controller.core.lifecycle import extensions, naming
 from controller.core.model.reasons import Reason
@@ -45,10 +45,11 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
     needed = (
         member
         for member in by_phase.active
-        if member.name in context.marks and context.marks[member.name].reason in _OF_SCALE_IN
+        if member.name in context.disruption_records
+        and context.disruption_records[member.name].reason in _OF_SCALE_IN
         if context.pools[member.name].autoscale and not surplus[context.pools[member.name].name]
     )
-    mark_updates.end_only(Outcomes(context, draft), needed)
+    record_updates.end_only(Outcomes(context, draft), needed)
     extensions.install(context, draft)
     if draft.warm_pool:
         draft.warm_pool.record()

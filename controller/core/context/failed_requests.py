@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
-from controller.core.disruption import marks, operations_record
+from controller.core.disruption import disruption_records, operations_record
 from controller.core.model import tag_values
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
@@ -38,11 +38,11 @@ def without_failed(plan: Plan, observed: Observed, memory: Memory) -> Plan:
     if not failed:
         return plan
     names = {one.instance for one in failed}
-    keys = {marks.key_of(one) for one in observed.owned if one.name in names}
-    written = marks.parse_marks(
+    keys = {disruption_records.key_of(one) for one in observed.owned if one.name in names}
+    written = disruption_records.parse_records(
         tag_values.read(observed, LEAVING) if plan.leaving is None else plan.leaving
     )
-    leaving = marks.format_marks(
+    leaving = disruption_records.format_records(
         replace(one, acted_at=None) if one.key in keys else one for one in written
     )
     records = dict(plan.records)

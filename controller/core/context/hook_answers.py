@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import marks_by_name
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.model.hooks import HookPhase, HookResult
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ _MAX_GAP = timedelta(minutes=5)
 
 def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) -> Memory:
     """Remember the answers of this pass, and earlier ones about VMs that are still drained or not cleaned up."""
-    drained = marks_by_name(observed)
+    drained = records_by_name(observed)
     new = tuple(
         _with_quiet_time(
             replace(one, observed_at=observed.observed_at), last_answer(memory, one.call)

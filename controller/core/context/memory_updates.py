@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import is_busy, marks_by_name
+from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.model.availability import Answer, classify, serves
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.spec.values import Action
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import FailedRequest, Memory, Observed
     from controller.core.model.steps import Plan
@@ -45,7 +45,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         if serves(one.instance, now) is not Answer.YES or one.name in denied
     )
     names = {one.name for one in observed.owned} if memory.tagged else set()
-    marks = marks_by_name(observed) if memory.hook_answers else {}
+    records = records_by_name(observed) if memory.hook_answers else {}
     return replace(
         memory,
         is_first_pass=memory.is_first_pass is None,
@@ -56,7 +56,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
             if abs(now - one.at) < RETRY_AFTER_REFUSAL and not _was_made(one, observed)
         ),
         tagged=tuple(one for one in memory.tagged if one[0] in names),
-        hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, marks)),
+        hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, records)),
     )
 
 
@@ -67,14 +67,14 @@ def _was_made(failure: FailedRequest, observed: Observed) -> bool:
     )
 
 
-def _is_relevant(call: HookCall, marks: Mapping[str, Mark]) -> bool:
+def _is_relevant(call: HookCall, records: Mapping[str, DisruptionRecord]) -> bool:
     """Whether an answer is about a gate, a vote, an old or deleted VM, or about the drain that a VM is in now, or about its undoing."""
     if call.phase in {HookPhase.ADMIT, HookPhase.GONE} or call.member_id:
         return True
-    mark = marks.get(call.member)
-    if mark is None:
+    record = records.get(call.member)
+    if record is None:
         return call.phase is HookPhase.GATE
-    return mark.restoring if call.phase is HookPhase.CANCEL else mark.has_no_traffic
+    return record.restoring if call.phase is HookPhase.CANCEL else record.has_no_traffic
 
 
 def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import Decisions
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.disruptions import Disruption, MigrationProgress
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
@@ -39,8 +39,8 @@ class PlanDraft:
         limited_pools: Pools that lack VMs because of a cost limit.
         grace_ends: When the failure or the recovery of a zone will have lasted long enough to act.
         hook_calls: Hooks to call.
-        disruption_records: The new mark of each VM that was decided about, by name; None removes it.
-        leaving: New value of the tag with the marks; None if it stays as it is.
+        disruption_records: The new disruption record of each VM that was decided about, by name; None removes it.
+        disruption_tag: New value of ``evenkeel-leaving``, which has these records; None if it stays as it is.
         records: New values of other tags of the scale set.
         deleted: VMs that the steps delete.
         explicit: Those of them that are deleted because of the number or names in the spec.
@@ -67,8 +67,8 @@ class PlanDraft:
     limited_pools: set[str] = field(default_factory=set)
     grace_ends: tuple[datetime, ...] = ()
     hook_calls: list[HookCall] = field(default_factory=list)
-    disruption_records: dict[str, Mark | None] = field(default_factory=dict)
-    leaving: str | None = None
+    disruption_records: dict[str, DisruptionRecord | None] = field(default_factory=dict)
+    disruption_tag: str | None = None
     records: dict[str, str] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
     explicit: list[Victim] = field(default_factory=list)

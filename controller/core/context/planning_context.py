@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import pending_deletions
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.disruption.pace import read_pace
 from controller.core.model import existing_set, serials, unavailable_offerings
 from controller.core.model.availability import (
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
@@ -139,7 +139,7 @@ class PlanningContext:
         pools: The pool of each VM.
         serving: Whether each VM serves.
         health: Whether it would serve if it was not drained or being restarted.
-        marks: The marks on the scale set, by VM name.
+        disruption_records: The entries of ``evenkeel-leaving``, by VM name.
         unreached: VMs of an abandoned template that get no traffic, so that they stand in for no other VM.
         adopting: VMs to adopt.
         differences: What the spec asks for and the scale set cannot have.
@@ -160,7 +160,7 @@ class PlanningContext:
     pools: Mapping[str, Pool]
     serving: Mapping[str, Answer]
     health: Mapping[str, Answer]
-    marks: Mapping[str, Mark]
+    disruption_records: Mapping[str, DisruptionRecord]
     unreached: frozenset[str] = frozenset()
     adopting: tuple[Member, ...] = ()
     differences: tuple[str, ...] = ()
@@ -341,7 +341,7 @@ def build_context(
         pools=pools,
         serving=serving,
         health=serving,
-        marks=marks.marks_by_name(observed),
+        disruption_records=disruption_records.records_by_name(observed),
         adopting=adopting,
         differences=differences,
         unclaimed=unclaimed,

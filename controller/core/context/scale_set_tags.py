@@ -143,7 +143,7 @@ def _from_plan(plan: Plan) -> dict[str, str]:
 
 
 def with_records(found: Mapping[str, str], plan: Plan) -> dict[str, str]:
-    """Return the tags with the marks, the progress of rollouts and the other records of a plan. Empty ones are removed."""
+    """Return the tags with the disruption records, the progress of rollouts and the other records of a plan. Empty ones are removed."""
     written = dict(found)
     for name, value in ((tags.LEAVING, plan.leaving), (tags.ROLLOUT, plan.rollout), *plan.records):
         if value is not None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Effect
-from controller.core.disruption.marks import SETTLE_TIME, is_busy
+from controller.core.disruption.disruption_records import SETTLE_TIME, is_busy
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
 from controller.core.model import tag_values
 from controller.core.model.disruptions import Stage
@@ -22,7 +22,7 @@ from providers.base import InstallPatches, PowerOperation, PowerState, Provision
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.outcome import Outcomes
     from controller.core.model.observed import Member
 
@@ -44,40 +44,40 @@ _NOT_RUNNING = Blocked(Prevented.IN_PROGRESS, "it must be running")
 _CHANGING = frozenset({ProvisioningState.CREATING, ProvisioningState.UPDATING})
 
 
-def operate(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
-    """Request the action of a mark. The mark gets the time first, so that the request is never repeated."""
+def operate(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
+    """Request the action of a record. The record gets the time first, so that the request is never repeated."""
     context, member = outcomes.context, one.member
-    if mark.action is Action.DRAIN:
-        outcomes.add(one, mark, Stage.RESTING)
+    if record.action is Action.DRAIN:
+        outcomes.add(one, record, Stage.RESTING)
         return
     template = member.template or context.pools[member.name].template
-    request = POWER_OPERATIONS.get(mark.action) or InstallPatches(template.os)
-    what = _WHAT.get(mark.action, mark.action.lower())
-    outcomes.draft.add_step(Operate(member.name, mark.action, what, one.reason, one.why, request))
+    request = POWER_OPERATIONS.get(record.action) or InstallPatches(template.os)
+    what = _WHAT.get(record.action, record.action.lower())
+    outcomes.draft.add_step(Operate(member.name, record.action, what, one.reason, one.why, request))
     outcomes.add(
-        one, replace(mark, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
+        one, replace(record, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
     )
 
 
-def after_request(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
+def after_request(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
     """Wait until a VM serves again. Its drain is undone before that, because a hook may have made its probe fail."""
     context, found = outcomes.context, one.member.instance
-    waits = waits_after(context, one, mark)
-    is_back = found.power_state is PowerState.RUNNING and not mark.is_in_progress(
+    waits = waits_after(context, one, record)
+    is_back = found.power_state is PowerState.RUNNING and not record.is_in_progress(
         found, context.now
     )
-    if is_back and not mark.is_by_person:
-        outcomes.restore(one, mark, Stage.IN_PROGRESS, waits)
+    if is_back and not record.is_by_person:
+        outcomes.restore(one, record, Stage.IN_PROGRESS, waits)
     else:
-        outcomes.add(one, mark, Stage.IN_PROGRESS, waits)
+        outcomes.add(one, record, Stage.IN_PROGRESS, waits)
 
 
-def waits_after(context: PlanningContext, one: Candidate, mark: Mark) -> Blocked:
+def waits_after(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> Blocked:
     """Return what a VM waits for after its request."""
     if one.obstacle:
         return one.obstacle
-    started = mark.acted_at or context.now
-    if mark.is_in_progress(one.member.instance, context.now):
+    started = record.acted_at or context.now
+    if record.is_in_progress(one.member.instance, context.now):
         until = None if is_busy(one.member.instance) else started + SETTLE_TIME
         return Blocked(
             Prevented.IN_PROGRESS,
@@ -90,39 +90,39 @@ def waits_after(context: PlanningContext, one: Candidate, mark: Mark) -> Blocked
     )
 
 
-def update(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
+def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
     """Send the next request of a change in place, when the previous one is complete."""
     context, member = outcomes.context, one.member
     pool = context.pools[member.name]
     progress = advance.advance(context).get(pool.name)
     wanted = members.wanted_version(context, pool, progress) if progress else None
-    stage = Stage.IN_PROGRESS if mark.acted_at else Stage.MARKED
-    if mark.has_no_traffic:
-        outcomes.restore(one, mark, stage, None)
+    stage = Stage.IN_PROGRESS if record.acted_at else Stage.MARKED
+    if record.has_no_traffic:
+        outcomes.restore(one, record, stage, None)
     elif wanted is None or not members.is_outdated(wanted, member):
-        outcomes.add(one, mark, stage, waits_after(context, one, mark))
-    elif obstacle := _update_obstacle(context, one, mark, member):
-        outcomes.add(one, mark, stage, obstacle)
+        outcomes.add(one, record, stage, waits_after(context, one, record))
+    elif obstacle := _update_obstacle(context, one, record, member):
+        outcomes.add(one, record, stage, obstacle)
     else:
-        request = in_place.next_request(context, member, wanted.template, mark.sent)
-        if request.is_first and mark.sent:
+        request = in_place.next_request(context, member, wanted.template, record.sent)
+        if request.is_first and record.sent:
             # The count belongs to another template. It must be gone before the VM shows the new one.
-            outcomes.add(one, replace(mark, sent=0), stage)
+            outcomes.add(one, replace(record, sent=0), stage)
             return
         step = Operate(
             member.name, Action.UPDATE, request.what, one.reason, one.why, request.operation
         )
         outcomes.draft.add_step(step)
         outcomes.add(
-            one, replace(mark, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
+            one, replace(record, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
         )
 
 
 def _update_obstacle(
-    context: PlanningContext, one: Candidate, mark: Mark, member: Member
+    context: PlanningContext, one: Candidate, record: DisruptionRecord, member: Member
 ) -> Blocked | None:
     is_unknown = one.obstacle is not None and one.obstacle.reason is Prevented.TEMPLATE_UNKNOWN
-    if one.effect is Effect.HALTS and (mark.acted_at is None or is_unknown):
+    if one.effect is Effect.HALTS and (record.acted_at is None or is_unknown):
         return one.obstacle
     found = member.instance
     state = extension_progress(context.pools[member.name], member).state
@@ -141,9 +141,13 @@ def undo_refused_updates(outcomes: Outcomes) -> None:
     """If Azure has refused the first change of a VM, nothing was changed, so the VM gets its fingerprint back."""
     context = outcomes.context
     refusals = (
-        advance.refused_update(context, pool) for pool in context.fleet.pools if context.marks
+        advance.refused_update(context, pool)
+        for pool in context.fleet.pools
+        if context.disruption_records
     )
-    names = {one.subject for one in refusals if one and not context.marks[one.subject].sent}
+    names = {
+        one.subject for one in refusals if one and not context.disruption_records[one.subject].sent
+    }
     for member in (one for one in context.by_phase.active if one.name in names):
         before = (member.fingerprint or "").rpartition(CHANGING)[0]
         if before and member.name not in {

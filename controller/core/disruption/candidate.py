@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
 
@@ -33,7 +33,7 @@ class Effect(IntEnum):
     FORBIDS = 3
     """A drain is undone, too."""
     RESTS = 4
-    """Nothing is left to do. The mark stays as a record, outside the budget."""
+    """Nothing is left to do. The record stays, outside the budget."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,40 +63,40 @@ class Candidate:
             return self
         return replace(self, obstacle=obstacle, effect=effect, needs_person=needs_person)
 
-    def has_begun(self, mark: Mark | None) -> bool:
-        """Whether a mark is for this work. A replacement continues if only its reason changes."""
-        if mark is None or mark.waits or mark.action is not self.action:
+    def has_begun(self, record: DisruptionRecord | None) -> bool:
+        """Whether a record is for this work. A replacement continues if only its reason changes."""
+        if record is None or record.waits or record.action is not self.action:
             return False
-        return mark.reason is self.reason or (
-            self.action is Action.REPLACE and mark.reason in REPLACEMENTS
+        return record.reason is self.reason or (
+            self.action is Action.REPLACE and record.reason in REPLACEMENTS
         )
 
 
 @once_per_context
-def present_marks(context: PlanningContext) -> Mapping[str, Mark]:
-    """Return the marks by VM name, without the times of requests that this process knows were not carried out."""
+def present_records(context: PlanningContext) -> Mapping[str, DisruptionRecord]:
+    """Return the records by VM name, without the times of requests that this process knows were not carried out."""
     return {
-        name: replace(mark, acted_at=None) if _is_repeated(context, name, mark) else mark
-        for name, mark in context.marks.items()
+        name: replace(record, acted_at=None) if _is_repeated(context, name, record) else record
+        for name, record in context.disruption_records.items()
     }
 
 
-def _is_repeated(context: PlanningContext, name: str, mark: Mark) -> bool:
-    failure = failure_of(context.memory, name, mark.action)
-    if failure is None or mark.acted_at is None or mark.action is Action.UPDATE:
+def _is_repeated(context: PlanningContext, name: str, record: DisruptionRecord) -> bool:
+    failure = failure_of(context.memory, name, record.action)
+    if failure is None or record.acted_at is None or record.action is Action.UPDATE:
         return False
     if failure.is_doubtful:
         members = (one for one in context.observed.owned if one.name == name)
-        if any(mark.is_in_progress(one.instance, context.now) for one in members):
+        if any(record.is_in_progress(one.instance, context.now) for one in members):
             return False
-    is_latest = failure.at > mark.acted_at - timedelta(minutes=1)
-    return is_latest and is_repeated(mark.reason, failure)
+    is_latest = failure.at > record.acted_at - timedelta(minutes=1)
+    return is_latest and is_repeated(record.reason, failure)
 
 
-def begun(context: PlanningContext, reason: Reason) -> list[tuple[Member, Mark]]:
-    """Return the VMs that are marked for a reason, with their marks, including requests that wait."""
-    marks = present_marks(context)
-    if not any(mark.reason is reason for mark in marks.values()):
+def begun(context: PlanningContext, reason: Reason) -> list[tuple[Member, DisruptionRecord]]:
+    """Return the VMs that are marked for a reason, with their records, including requests that wait."""
+    records = present_records(context)
+    if not any(record.reason is reason for record in records.values()):
         return []
-    found = ((one, marks.get(one.name)) for one in context.by_phase.active)
-    return [(one, mark) for one, mark in found if mark and mark.reason is reason]
+    found = ((one, records.get(one.name)) for one in context.by_phase.active)
+    return [(one, record) for one, record in found if record and record.reason is reason]

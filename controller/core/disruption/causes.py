@@ -19,7 +19,7 @@ from controller.core.disruption import (
     windows,
 )
 from controller.core.disruption.budget import restarts_with_substitute
-from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.spot_notices import find_noticed
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -69,7 +69,7 @@ CAUSES = (
     Cause(Reason.MISPLACED, rebalance.find_misplaced, Process.REBALANCE),
     Cause(Reason.SPOT_RETURN, rebalance.find_spot_returns, Process.REBALANCE),
 )
-"""The most urgent first. Each reason also needs a letter in ``records.marks``."""
+"""The most urgent first. Each reason also needs a letter in ``disruption_records``."""
 
 URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
 _PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
@@ -87,7 +87,11 @@ def find_candidates(context: PlanningContext) -> Mapping[str, Candidate]:
     if advance.is_stopped(context):
         return {}
     found: dict[str, Candidate] = {}
-    scaled_in = {name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN}
+    scaled_in = {
+        name
+        for name, record in context.disruption_records.items()
+        if record.reason is Reason.SCALE_IN
+    }
     for cause in CAUSES:
         for one in cause.find(context):
             name = one.member.name
@@ -110,8 +114,8 @@ def _waits_for_start(context: PlanningContext, one: Candidate) -> bool:
 def _rank(context: PlanningContext, candidate: Candidate) -> int:
     """Rank the reasons of one VM; the lowest is chosen. A VM with a broken template is replaced rather than restarted."""
     member, reason, effect = candidate.member, candidate.reason, candidate.effect
-    mark = present_marks(context).get(member.name)
-    has_begun = candidate.has_begun(mark)
+    record = present_records(context).get(member.name)
+    has_begun = candidate.has_begun(record)
     is_repair = reason in _REPAIRS
     is_unhindered = effect is Effect.NONE
     is_possible = is_unhindered or (has_begun and effect < Effect.FORBIDS)
@@ -119,17 +123,17 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_outdated_and_down = reason is Reason.DRIFTED and context.health[member.name] is Answer.NO
     replaces_broken_vm = is_possible and (reason is Reason.FAILED or is_outdated_and_down)
 
-    was_sent = mark is not None and mark.acted_at is not None
-    is_draining = mark is not None and mark.drained_at is not None and not was_sent
-    is_in_progress = mark is not None and mark.is_in_progress(member.instance, context.now)
-    # If an operation has broken a VM, its mark is what stops the operation, so repair leaves it alone.
+    was_sent = record is not None and record.acted_at is not None
+    is_draining = record is not None and record.drained_at is not None and not was_sent
+    is_in_progress = record is not None and record.is_in_progress(member.instance, context.now)
+    # If an operation has broken a VM, its record is what stops the operation, so repair leaves it alone.
     is_requested = has_begun and was_sent and not is_repair
     must_complete = reason in _ON_ALL_VMS or is_unhindered
     completes_request = is_requested and must_complete and not candidate.serves_again
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
     continues_drain = is_possible and has_begun and is_draining and not is_repair
     is_busy = is_draining or is_in_progress
-    is_marked = mark is not None and mark.reason is reason
+    is_marked = record is not None and record.reason is reason
 
     criteria = (
         reason is Reason.ASKED,
@@ -150,8 +154,8 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
 def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candidate:
     if one.effect is Effect.RESTS:
         return one
-    mark = present_marks(context).get(one.member.name)
-    if one.has_begun(mark) and mark and mark.acted_at and one.action is not Action.UPDATE:
+    record = present_records(context).get(one.member.name)
+    if one.has_begun(record) and record and record.acted_at and one.action is not Action.UPDATE:
         return one
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
     if obstacle := slots.replacement_obstacle(context, one):

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 _ONLY_TRAFFIC = Drain(timeout_minutes=0)
@@ -72,69 +72,71 @@ def is_needed(context: PlanningContext, member: Member) -> bool:
     return context.fleet.drain is not None and not is_off(member.instance, context.now)
 
 
-def draining(context: PlanningContext, one: Candidate, mark: Mark) -> tuple[Mark, DrainState]:
-    """Return the new mark of a VM whose drain is recorded, and how far the drain is.
+def draining(
+    context: PlanningContext, one: Candidate, record: DisruptionRecord
+) -> tuple[DisruptionRecord, DrainState]:
+    """Return the new record of a VM whose drain is stored, and how far the drain is.
 
     Its time runs from when connections are stopped and the hooks are called, however late that pass comes.
     """
     member = one.member
     if is_off(member.instance, context.now):
-        return replace(mark, is_provisional=False), DrainState()
-    if mark.is_provisional and context.now > (mark.drained_at or context.now) + _LATE:
-        mark = replace(mark, drained_at=tag_values.next_minute(context.now))
+        return replace(record, is_provisional=False), DrainState()
+    if record.is_provisional and context.now > (record.drained_at or context.now) + _LATE:
+        record = replace(record, drained_at=tag_values.next_minute(context.now))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
         step = Traffic(member.name, pools.to_change, stops=True, reason=one.reason, why=one.why)
-        return mark, DrainState(
+        return record, DrainState(
             Blocked(Prevented.DRAINING, "new connections are being stopped"), step
         )
     if pools.unread:
-        return mark, DrainState(Blocked(Prevented.DRAINING, pools.unread))
-    state = replace(_after_traffic(context, one, mark, pools), refused=pools.refused)
-    if state.waits is None and must_be_idle(context, one, mark):
-        was_down = _was_down(context, one, mark)
+        return record, DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    state = replace(_after_traffic(context, one, record, pools), refused=pools.refused)
+    if state.waits is None and must_be_idle(context, one, record):
+        was_down = _was_down(context, one, record)
         state = replace(
-            state, waits=after_drain(context, member, mark, state.calls, was_down=was_down)
+            state, waits=after_drain(context, member, record, state.calls, was_down=was_down)
         )
     is_known = all(hook_answers.last_answer(context.memory, call) for call in state.calls)
-    return replace(mark, is_provisional=False) if is_known else mark, state
+    return replace(record, is_provisional=False) if is_known else record, state
 
 
-def must_be_idle(context: PlanningContext, one: Candidate, mark: Mark) -> bool:
+def must_be_idle(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
     """Whether the drain ends only when the metric of ``idleFirst`` has shown the VM idle. An eviction does not wait for that."""
-    if not context.fleet.scale_in.idle_metric or mark.action is Action.DRAIN:
+    if not context.fleet.scale_in.idle_metric or record.action is Action.DRAIN:
         return False
     return not (one.is_imminent or one.reason in _IGNORE_JOBS)
 
 
-def _was_down(context: PlanningContext, one: Candidate, mark: Mark) -> bool:
+def _was_down(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
     """Whether a VM did not serve before its drain. One that fails its probe since may do so because of a hook."""
-    member, started = one.member, mark.drained_at or context.now
+    member, started = one.member, record.drained_at or context.now
     is_down = context.health[member.name] is Answer.NO
     return one.reason in _OF_BROKEN_VMS or (is_down and context.since(member) <= started - _LATE)
 
 
 def _after_traffic(
-    context: PlanningContext, one: Candidate, mark: Mark, pools: _Pools
+    context: PlanningContext, one: Candidate, record: DisruptionRecord, pools: _Pools
 ) -> DrainState:
     drain, started, member = (
         context.fleet.drain or _ONLY_TRAFFIC,
-        mark.drained_at or context.now,
+        record.drained_at or context.now,
         one.member,
     )
     deadline = started + timedelta(minutes=drain.timeout_minutes)
     is_down = context.health[member.name] is Answer.NO
     # An idle VM that is not closed can get a job at any moment.
-    must_close = must_be_idle(context, one, mark)
+    must_close = must_be_idle(context, one, record)
     is_late = context.now >= deadline and not (drain.waits or must_close)
-    is_over = is_late or _was_down(context, one, mark)
+    is_over = is_late or _was_down(context, one, record)
     if drain.hooks:
         identity = f"{member.name}-{tag_values.format_time(started)}"
         calls = tuple(
             _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
             for hook in drain.hooks
         )
-        return _by_hooks(context, mark, calls, deadline, is_over=is_over)
+        return _by_hooks(context, record, calls, deadline, is_over=is_over)
     if is_over or not pools.has_any:
         return DrainState()
     if context.now < deadline:
@@ -146,7 +148,7 @@ def _after_traffic(
 
 def _by_hooks(
     context: PlanningContext,
-    mark: Mark,
+    record: DisruptionRecord,
     calls: tuple[HookCall, ...],
     deadline: datetime,
     *,
@@ -154,7 +156,7 @@ def _by_hooks(
 ) -> DrainState:
     """Only answers of this pass count, because a VM may have got new work since an earlier one."""
     answers = {call: hook_answers.last_answer(context.memory, call) for call in calls}
-    if mark.action is Action.DRAIN and all(map(hook_answers.is_done, answers.values())):
+    if record.action is Action.DRAIN and all(map(hook_answers.is_done, answers.values())):
         return DrainState()
     for call, answer in answers.items():
         words = hook_answers.describe(call, answer)

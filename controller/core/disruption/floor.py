@@ -11,7 +11,7 @@ from controller.core.disruption import marking, rebalance
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
-from controller.core.disruption.marks import without_traffic
+from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.work import needs_substitute
 from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -49,11 +49,15 @@ class Floor:
         drained = (
             one
             for one in works
-            if one.mark.has_no_traffic and not (one.mark.acted_at or one.mark.stays_drained)
+            if one.record.has_no_traffic and not (one.record.acted_at or one.record.stays_drained)
         )
         serving = {
             **context.serving,
-            **{name: Answer.NO for name, mark in context.marks.items() if mark.has_no_traffic},
+            **{
+                name: Answer.NO
+                for name, record in context.disruption_records.items()
+                if record.has_no_traffic
+            },
             **{one.member.name: context.health[one.member.name] for one in drained},
         }
         counted = replace(context, serving=serving)
@@ -71,7 +75,7 @@ class Floor:
         self._taken = [
             one.member
             for one in works
-            if one.mark.acted_at and one.mark.action is not Action.UPDATE and _was_serving(one)
+            if one.record.acted_at and one.record.action is not Action.UPDATE and _was_serving(one)
         ]
         self._taken += _drained_for_requests(context)
         self._lacking = {context.topology.domain_of(one) for one in context.by_phase.creating}
@@ -90,10 +94,10 @@ class Floor:
         if found is None and self._voters:
             # A voter that is drained or restarted stays a member of the group.
             is_drained = self._context.fleet.drain is not None and self._voters.desired > 1
-            stays = work.mark.action is not Action.REPLACE or is_drained
+            stays = work.record.action is not Action.REPLACE or is_drained
             size = max(self._voters.desired, self._voters.left * stays)
             found = replace(self._voters, changing="", desired=size).blocker(member)
-        if found is None or work.mark.action is Action.REPLACE:
+        if found is None or work.record.action is Action.REPLACE:
             return Blocked(found.reason, found.detail) if found else None
         return Blocked(
             found.reason, found.detail.replace("one is deleted", "one is taken out of service")
@@ -135,7 +139,7 @@ class Floor:
             self._voters = self._voters.without(member)
         # A drain may make the probe fail.
         has_served = self._serving[member.name] is not Answer.NO or (
-            work.mark.drained_at is not None and _was_serving(work)
+            work.record.drained_at is not None and _was_serving(work)
         )
         if begins and (self._voters or has_served):
             self._taken.append(member)
@@ -156,7 +160,7 @@ class Floor:
         return max(min(1, number), number - blocked)
 
     def _least(self, work: Work) -> dict[str | None, int]:
-        fleet, reason, action = self._context.fleet, work.candidate.reason, work.mark.action
+        fleet, reason, action = self._context.fleet, work.candidate.reason, work.record.action
         missing: dict[str | None, int] = {
             one.name: budget_of(fleet, one).missing for one in fleet.pools
         }
@@ -213,15 +217,15 @@ def _desired(
 def _drained_for_requests(context: PlanningContext) -> Iterator[Member]:
     """Yield the VMs whose drain a person's request takes over in this pass."""
     for one in marking.select(context).new:
-        mark = context.marks.get(one.member.name)
-        if mark and mark.waits and mark.drained_at and not mark.stays_drained:
+        record = context.disruption_records.get(one.member.name)
+        if record and record.waits and record.drained_at and not record.stays_drained:
             yield one.member
 
 
 def _was_serving(work: Work) -> bool:
     return (
         work.candidate.reason not in {Reason.UNHEALTHY, Reason.STOPPED}
-        and work.mark.action is not Action.START
+        and work.record.action is not Action.START
     )
 
 
@@ -256,7 +260,9 @@ def _is_stuck(context: PlanningContext, member: Member) -> bool:
     candidate = find_candidates(context).get(member.name)
     if member.name in context.decisions.replacing:
         return False
-    if member.name not in context.marks and member.name in without_traffic(context.observed):
+    if member.name not in context.disruption_records and member.name in without_traffic(
+        context.observed
+    ):
         return True
     if candidate and _is_next(context, candidate):
         return False
@@ -293,7 +299,10 @@ def _is_next(context: PlanningContext, one: Candidate) -> bool:
         one.effect is Effect.NONE
         or is_repaired
         or is_delayed
-        or (one.effect < Effect.FORBIDS and one.has_begun(context.marks.get(one.member.name)))
+        or (
+            one.effect < Effect.FORBIDS
+            and one.has_begun(context.disruption_records.get(one.member.name))
+        )
     )
 
 

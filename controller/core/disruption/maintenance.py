@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 _PATCH_TIME = timedelta(hours=4)
@@ -31,25 +31,25 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs whose host Azure will maintain, so that it happens within the budget and the windows."""
     if not context.fleet.update.is_given:
         return
-    marks = {one.name: mark for one, mark in begun(context, Reason.MAINTENANCE)}
+    records = {one.name: record for one, record in begun(context, Reason.MAINTENANCE)}
     for member in context.by_phase.active:
-        mark, offered = marks.get(member.name), is_offered(context, member)
-        if not (mark or offered) or member.adopted:
+        record, offered = records.get(member.name), is_offered(context, member)
+        if not (record or offered) or member.adopted:
             continue
         why = "Azure has planned a maintenance of its host"
         found = Candidate(
             member, Reason.MAINTENANCE, why, Action.PERFORM_MAINTENANCE, is_scheduled=True
         )
-        if mark is None or mark.acted_at is None:
+        if record is None or record.acted_at is None:
             if offered and not is_irreplaceable(context, member):
                 yield unless_voter_missing(context, unless_broken(context, found))
-        elif running := unfinished(context, found, mark):
+        elif running := unfinished(context, found, record):
             yield running
-        elif offered and context.now < mark.acted_at + _AGAIN_AFTER:
+        elif offered and context.now < record.acted_at + _AGAIN_AFTER:
             again = Blocked(
                 Prevented.COOLDOWN,
                 "Azure still offers it after one attempt",
-                until=mark.acted_at + _AGAIN_AFTER,
+                until=record.acted_at + _AGAIN_AFTER,
             )
             yield replace(found, serves_again=True).hindered(again, Effect.RESTS)
 
@@ -66,22 +66,24 @@ def is_offered(context: PlanningContext, member: Member) -> bool:
     return until is not None and until > context.now
 
 
-def unfinished(context: PlanningContext, candidate: Candidate, mark: Mark) -> Candidate | None:
+def unfinished(
+    context: PlanningContext, candidate: Candidate, record: DisruptionRecord
+) -> Candidate | None:
     """Return the candidate while its action is in progress, or its VM has not served since; otherwise None."""
     member = candidate.member
-    if not is_unfinished(context, member, mark):
+    if not is_unfinished(context, member, record):
         return None
-    if not _is_overdue(context, member, mark):
+    if not _is_overdue(context, member, record):
         return candidate
-    words = f"it has not served since the action {mark.action}; repair or replace it"
+    words = f"it has not served since the action {record.action}; repair or replace it"
     return candidate.hindered(
         Blocked(Prevented.NOT_SERVING, words), Effect.RESTS, needs_person=True
     )
 
 
-def is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
-    """Whether the action of a mark is in progress, or its VM has not served since."""
-    if mark.is_in_progress(member.instance, context.now):
+def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether the action of a record is in progress, or its VM has not served since."""
+    if record.is_in_progress(member.instance, context.now):
         return True
     # A failed or missing extension has nothing to do with the action.
     is_back = context.health[member.name] is not Answer.NO and (
@@ -92,14 +94,16 @@ def is_unfinished(context: PlanningContext, member: Member, mark: Mark) -> bool:
     return not is_back and not disruption_blockers.is_off_on_purpose(context, member)
 
 
-def _is_overdue(context: PlanningContext, member: Member, mark: Mark) -> bool:
-    if mark.acted_at is None:
+def _is_overdue(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    if record.acted_at is None:
         return False
-    if mark.action is not Action.INSTALL_PATCHES:
-        return context.now >= mark.acted_at + progress_deadline(context.fleet)
+    if record.action is not Action.INSTALL_PATCHES:
+        return context.now >= record.acted_at + progress_deadline(context.fleet)
     # The reboot comes at the end, so the time to start counts from there.
     is_down = not member.instance.is_patching and context.health[member.name] is not Answer.YES
-    since = max(mark.acted_at, context.since(member)) if is_down else mark.acted_at + _PATCH_TIME
+    since = (
+        max(record.acted_at, context.since(member)) if is_down else record.acted_at + _PATCH_TIME
+    )
     return context.now >= since + progress_deadline(context.fleet)
 
 
@@ -130,7 +134,9 @@ def _missing_voter(context: PlanningContext) -> Member | None:
     if fleet.quorum is None or restarts_with_substitute(fleet):
         return None
     for one in context.by_phase.active:
-        is_down = context.health[one.name] is Answer.NO and one.name not in context.marks
+        is_down = (
+            context.health[one.name] is Answer.NO and one.name not in context.disruption_records
+        )
         if disruption_blockers.is_off_on_purpose(context, one) or (
             is_down and context.now >= context.since(one) + grace_period(fleet)
         ):
@@ -141,10 +147,10 @@ def _missing_voter(context: PlanningContext) -> Member | None:
 @once_per_context
 def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
     return {
-        mark.action: Blocked(
-            Prevented.NOT_SERVING, f"{one.name} has not served since the action {mark.action}"
+        record.action: Blocked(
+            Prevented.NOT_SERVING, f"{one.name} has not served since the action {record.action}"
         )
         for reason in (Reason.OPERATION, Reason.MAINTENANCE)
-        for one, mark in begun(context, reason)
-        if _is_overdue(context, one, mark) and is_unfinished(context, one, mark)
+        for one, record in begun(context, reason)
+        if _is_overdue(context, one, record) and is_unfinished(context, one, record)
     }

@@ -1,4 +1,4 @@
-"""Gives the places in the budget to candidates. Work on a VM begins when an observation has shown its mark."""
+"""Gives the places in the budget to candidates. Work on a VM begins when an observation has shown its record."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of, fleet_budget
-from controller.core.disruption.candidate import Effect, present_marks
+from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.causes import URGENCY, find_candidates
 from controller.core.disruption.order import in_order, state_rank
 from controller.core.disruption.remaining_budget import RemainingBudget
@@ -36,7 +36,7 @@ class Selection:
         active: Work that continues, in the order in which VMs may be taken out of service.
         new: Candidates that are marked in this pass.
         pending: Candidates that wait, each with the reason.
-        resting: Marks that only record something.
+        resting: Records that only remember something.
     """
 
     active: list[Work] = field(default_factory=list)
@@ -48,23 +48,23 @@ class Selection:
 @once_per_context
 def select(context: PlanningContext) -> Selection:
     """Decide which work continues, which begins, and which waits."""
-    candidates, marks = find_candidates(context), present_marks(context)
+    candidates, records = find_candidates(context), present_records(context)
     found = Selection()
     if not candidates:
         return found
     in_line: list[Member] = []
     for name, one in candidates.items():
-        has_begun = one.has_begun(marks.get(name))
-        if one.effect is Effect.RESTS and name in marks:
-            found.resting.append(Work(one, marks[name]))
+        has_begun = one.has_begun(records.get(name))
+        if one.effect is Effect.RESTS and name in records:
+            found.resting.append(Work(one, records[name]))
         elif one.obstacle and (one.effect >= Effect.FORBIDS or not has_begun):
             found.pending.append((one, one.obstacle))
         else:
             in_line.append(one.member)
     remaining_budget = RemainingBudget(context)
     for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
-        one, mark = candidates[member.name], marks.get(member.name)
-        work = Work(one, mark) if mark and one.has_begun(mark) else None
+        one, record = candidates[member.name], records.get(member.name)
+        work = Work(one, record) if record and one.has_begun(record) else None
         obstacle = remaining_budget.take(one, work)
         if (
             obstacle
@@ -72,8 +72,8 @@ def select(context: PlanningContext) -> Selection:
             and has_substitutes(context, context.pools[member.name])
             and remaining_budget.take_substitute(one)
         ):
-            # It keeps its mark, or a scale-in would delete it or its substitute now.
-            found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.mark))
+            # It keeps its record, or a scale-in would delete it or its substitute now.
+            found.active.append(Work(one.hindered(obstacle, Effect.HALTS), work.record))
         elif obstacle:
             found.pending.append((one, obstacle))
         elif work:
@@ -85,10 +85,12 @@ def select(context: PlanningContext) -> Selection:
 
 def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
     """A VM in a worse state, or a person's request, takes the place of one that is not yet out of service."""
-    mark = present_marks(context).get(one.member.name)
-    has_begun = one.has_begun(mark)
+    record = present_records(context).get(one.member.name)
+    has_begun = one.has_begun(record)
     # The next attempt of a repair continues the previous one.
-    continues = mark is not None and is_committed(mark) and (has_begun or mark.reason is one.reason)
+    continues = (
+        record is not None and is_committed(record) and (has_begun or record.reason is one.reason)
+    )
     # A VM that is closed for its last job keeps its successor, or it would take new jobs after each eviction of another.
     is_behind_closed = continues and one.is_imminent and bool(context.fleet.scale_in.idle_metric)
     return (
@@ -99,7 +101,7 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         one.reason is not Reason.ASKED and not one.is_imminent,
         one.effect is Effect.HALTS,
         not has_begun,
-        not (mark and mark.restoring),
+        not (record and record.restoring),
         URGENCY[one.reason],
     )
 
@@ -129,17 +131,17 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     works = [
         one
         for one in selection.active
-        if needs_substitute(context, one.candidate.reason, one.mark.action)
+        if needs_substitute(context, one.candidate.reason, one.record.action)
     ]
     found: dict[str, Reason] = {}
     others: list[Work] = []
     for work in works:
-        pool, is_extra = context.pools[work.member.name].name, is_overdue(context, work.mark)
+        pool, is_extra = context.pools[work.member.name].name, is_overdue(context, work.record)
         if surplus[pool] > 0 or is_extra:
             found[work.member.name] = work.candidate.reason
             surplus[pool] -= 1
             room.subtract(() if is_extra else (pool, None))
-        elif work.candidate.effect < Effect.HALTS and work.mark.acted_at is None:
+        elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
             others.append(work)
     for work in others:
         pool = context.pools[work.member.name].name
@@ -150,14 +152,15 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
 
 
 def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, Reason]:
-    """Return newly marked VMs that get the substitutes of VMs whose marks end, so that no scale-in deletes these in between."""
+    """Return newly marked VMs that get the substitutes of VMs whose records end, so that no scale-in deletes these in between."""
     selection = select(context)
     active = {one.member.name for one in selection.active}
     ending = Counter(
         context.pools[name].name
-        for name, mark in context.marks.items()
-        if name not in active and name in context.pools and not mark.waits
-        if needs_substitute(context, mark.reason, mark.action) or mark.reason is Reason.DRAIN_ENDED
+        for name, record in context.disruption_records.items()
+        if name not in active and name in context.pools and not record.waits
+        if needs_substitute(context, record.reason, record.action)
+        or record.reason is Reason.DRAIN_ENDED
     )
     left = ending & surplus
     found: dict[str, Reason] = {}

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import maintenance
 from controller.core.disruption.budget import fleet_budget
-from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.operations_record import (
     Reach,
     format_operations,
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.spec.values import FleetOperation
 
@@ -47,9 +47,13 @@ _ONLY_VM = Blocked(
 def find_operations(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs on which an operation of the spec is in progress, or is still to be made."""
     requested = {
-        one.name: (one, mark) for one, mark in begun(context, Reason.OPERATION) if mark.acted_at
+        one.name: (one, record)
+        for one, record in begun(context, Reason.OPERATION)
+        if record.acted_at
     }
-    yield from filter(None, (_in_progress(context, one, mark) for one, mark in requested.values()))
+    yield from filter(
+        None, (_in_progress(context, one, record) for one, record in requested.values())
+    )
     remaining_budget, passed, hindered = fleet_budget(context.fleet).total, 0, 0
     for member, operation in _next_operations(context):
         if member.name in requested:
@@ -58,7 +62,7 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
             context, _candidate(member, operation.action, operation.id)
         )
         found = maintenance.unless_voter_missing(context, found)
-        has_begun = found.has_begun(present_marks(context).get(member.name))
+        has_begun = found.has_begun(present_records(context).get(member.name))
         obstacle = _obstacle(context, member, operation.action)
         if obstacle:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
@@ -77,10 +81,12 @@ def _candidate(member: Member, action: Action, name: str) -> Candidate:
     return Candidate(member, Reason.OPERATION, why, action, is_scheduled=True)
 
 
-def _in_progress(context: PlanningContext, member: Member, mark: Mark) -> Candidate | None:
-    asking = _asking(context, member, mark.action)
+def _in_progress(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> Candidate | None:
+    asking = _asking(context, member, record.action)
     found = maintenance.unfinished(
-        context, _candidate(member, mark.action, asking[-1].id if asking else ""), mark
+        context, _candidate(member, record.action, asking[-1].id if asking else ""), record
     )
     # Removing the operation from the spec ends the wait for a VM that it has broken.
     return found if found and (asking or found.effect is Effect.NONE) else None
@@ -104,17 +110,23 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
     found = disruption_blockers.protection(
         context, member, action
     ) or disruption_blockers.switched_off(context, member)
-    mark, phase = context.marks.get(member.name), classify(member.instance, context.now)
+    record = context.disruption_records.get(member.name)
+    phase = classify(member.instance, context.now)
     if found or phase is Phase.FAILED:
         return found or Blocked(
             Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name
         )
     if maintenance.is_irreplaceable(context, member):
         return _ONLY_VM
-    is_busy = mark is not None and mark.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
-    if mark and mark.reason is Reason.MAINTENANCE and mark.acted_at and not mark.has_no_traffic:
-        # The mark stays for a day after the maintenance if Azure still offers it.
-        is_busy = maintenance.is_unfinished(context, member, mark)
+    is_busy = record is not None and record.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
+    if (
+        record
+        and record.reason is Reason.MAINTENANCE
+        and record.acted_at
+        and not record.has_no_traffic
+    ):
+        # The record stays for a day after the maintenance if Azure still offers it.
+        is_busy = maintenance.is_unfinished(context, member, record)
     return (
         Blocked(Prevented.IN_PROGRESS, "other work on it comes first")
         if is_busy or phase is Phase.CREATING
@@ -129,10 +141,10 @@ def _reach(context: PlanningContext) -> Mapping[str, Reach]:
     # A scale set that is new, or has lost its tags, has no VM that certainly needs an operation.
     new = Reach(0, context.open_serials.serials.next - 1 if context.observed.serials else 0)
     found = {key: recorded.get(key, new) for key in map(key_of_operation, context.fleet.operations)}
-    for member, mark in begun(context, Reason.OPERATION):
-        if mark.acted_at is None and context.marks[member.name].acted_at is not None:
+    for member, record in begun(context, Reason.OPERATION):
+        if record.acted_at is None and context.disruption_records[member.name].acted_at is not None:
             serial = serial_of(member.name) or 0
-            keys = map(key_of_operation, reversed(_asking(context, member, mark.action)))
+            keys = map(key_of_operation, reversed(_asking(context, member, record.action)))
             if key := next((key for key in keys if not found[key].is_needed(serial)), None):
                 found[key] = found[key].again(serial)
     return found

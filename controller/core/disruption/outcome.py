@@ -1,4 +1,4 @@
-"""Collects what a plan does with marked VMs, and what their marks become."""
+"""Collects what a plan does with marked VMs, and what their records become."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from controller.core.disruption import drain
 from controller.core.model.disruptions import Disruption, Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
-from controller.core.warm_pool import record
+from controller.core.warm_pool import record as warm_pool
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.drain import DrainState
-    from controller.core.disruption.marks import Mark
 
 
 @dataclass(slots=True)
@@ -27,22 +27,26 @@ class Outcomes:
     draft: PlanDraft
 
     @property
-    def marks(self) -> dict[str, Mark | None]:
-        """The new mark of each VM that was decided about; None removes it."""
+    def disruption_records(self) -> dict[str, DisruptionRecord | None]:
+        """The new record of each VM that was decided about; None removes it."""
         return self.draft.disruption_records
 
     def add(
-        self, one: Candidate, mark: Mark | None, stage: Stage, waits: Blocked | None = None
+        self,
+        one: Candidate,
+        record: DisruptionRecord | None,
+        stage: Stage,
+        waits: Blocked | None = None,
     ) -> None:
-        """Record the stage of a VM and its new mark."""
+        """Note the stage of a VM and its new record."""
         context, name = self.context, one.member.name
-        self.marks[name] = mark
+        self.disruption_records[name] = record
         pool = context.pools.get(name)
         is_stuck = waits is not None and waits.reason is Prevented.DRAIN_STUCK
         is_kept = (
             one.reason is Reason.SCALE_IN
             and context.fleet.scale_in.deallocates
-            and not record.is_named(context.fleet, one.member)
+            and not warm_pool.is_named(context.fleet, one.member)
         )
         self.draft.disruptions.append(
             Disruption(
@@ -78,16 +82,18 @@ class Outcomes:
         if state.refused and refusal not in self.draft.blocked:
             self.draft.blocked.append(refusal)
 
-    def restore(self, one: Candidate, mark: Mark, stage: Stage, waits: Blocked | None) -> None:
+    def restore(
+        self, one: Candidate, record: DisruptionRecord, stage: Stage, waits: Blocked | None
+    ) -> None:
         """Keep a VM in service, or put it back. Afterwards it is in ``stage``."""
-        if not mark.restoring:
-            undone = mark.undrained()
+        if not record.restoring:
+            undone = record.undrained()
             self.add(one, undone, Stage.RESTORING if undone.restoring else stage, waits)
             return
         state = drain.restoring(self.context, one.member, one.reason)
         self.carry_out(state)
         if state.waits is None:
-            self.add(one, replace(mark, restoring=False), stage, waits)
+            self.add(one, replace(record, restoring=False), stage, waits)
         else:
             is_off = state.waits.reason is Prevented.SWITCHED_OFF
-            self.add(one, mark, Stage.RESTING if is_off else Stage.RESTORING, state.waits)
+            self.add(one, record, Stage.RESTING if is_off else Stage.RESTORING, state.waits)

@@ -8,7 +8,7 @@ from datetime import timedelta
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.order import in_order
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
@@ -42,13 +42,13 @@ def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
         if members.outdated(context, pool, progress):
             yield from _of_pool(context, pool, progress)
     old = {one.name for one in advance.all_outdated(context)}
-    for member, mark in begun(context, Reason.DRIFTED):
-        is_late = mark.acted_at and context.now >= mark.acted_at + failures.progress_deadline(
+    for member, record in begun(context, Reason.DRIFTED):
+        is_late = record.acted_at and context.now >= record.acted_at + failures.progress_deadline(
             context.fleet
         )
         if (
             member.name not in old
-            and mark.is_in_progress(member.instance, context.now)
+            and record.is_in_progress(member.instance, context.now)
             and not is_late
         ):
             yield Candidate(member, Reason.DRIFTED, "it was updated in place", Action.UPDATE)
@@ -89,8 +89,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
 
 def _has_substitute(context: PlanningContext, member: Member) -> bool:
     """Whether the replacement of a VM has created another one, for example by a process that lacks the earlier template."""
-    mark = context.marks.get(member.name)
-    if mark is None or mark.reason is not Reason.DRIFTED or mark.action is not Action.REPLACE:
+    record = context.disruption_records.get(member.name)
+    if record is None or record.reason is not Reason.DRIFTED or record.action is not Action.REPLACE:
         return False
     return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.active)
 
@@ -106,11 +106,11 @@ def _within_step(
     if count >= len(old):
         return {one.name for one in old if one.name not in skipped}
     changing = {
-        name: mark.drained_at is not None or mark.acted_at is not None
-        for name, mark in present_marks(context).items()
-        if not mark.waits
-        and mark.reason in REPLACEMENTS
-        and mark.action in {Action.REPLACE, Action.UPDATE}
+        name: record.drained_at is not None or record.acted_at is not None
+        for name, record in present_records(context).items()
+        if not record.waits
+        and record.reason in REPLACEMENTS
+        and record.action in {Action.REPLACE, Action.UPDATE}
     }
     others = [one for one in old if one.name not in skipped]
 

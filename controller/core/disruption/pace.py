@@ -66,7 +66,7 @@ class Pace:
         zones = (f"^{zone}:{tag_values.format_time(since)}" for zone, since in self.recovered)
         return " ".join((*entries, *refusal, *down, *noticed, *zones))
 
-    def with_marks(self, number: int, now: datetime) -> Pace:
+    def with_marked(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""
         return replace(self, periods=_with_more(self.periods, number, now))
 

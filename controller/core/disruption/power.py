@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.disruption.budget import budget_of
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 _STOPPED = frozenset({PowerState.STOPPING, PowerState.STOPPED})
@@ -43,27 +43,29 @@ def refusal(context: PlanningContext, member: Member, action: Action) -> str:
     return too_few or (_majority_at_risk(context, member) if may_vote else "")
 
 
-def marks_before_request(
+def records_before_request(
     context: PlanningContext, member: Member, action: Action
-) -> tuple[Mark, ...]:
-    """Return the marks to write before a command sends its request itself, or drains a VM without waiting for its turn.
+) -> tuple[DisruptionRecord, ...]:
+    """Return the records to write before a command sends its request itself, or drains a VM without waiting for its turn.
 
-    With the mark, a daemon counts the VM as out of service, and leaves it alone afterwards if it was stopped or drained.
+    With the record, a daemon counts the VM as out of service, and leaves it alone afterwards if it was stopped or drained.
     """
-    key, moment = marks.key_of(member), tag_values.next_minute(context.now)
-    found = marks.request(marks.read_marks(context.observed), [member], action)
+    key, moment = disruption_records.key_of(member), tag_values.next_minute(context.now)
+    found = disruption_records.request(
+        disruption_records.read_records(context.observed), [member], action
+    )
 
-    def started(mark: Mark) -> Mark:
+    def started(record: DisruptionRecord) -> DisruptionRecord:
         if action is Action.DRAIN:
             # The floor is checked before a provisional drain begins. It knows nothing of ``--force``.
             is_forced = bool(refusal(context, member, action))
-            begun = mark.draining(context.now)
+            begun = record.draining(context.now)
             return replace(
                 begun, waits=False, is_provisional=begun.is_provisional and not is_forced
             )
-        return replace(mark, waits=False, acted_at=moment)
+        return replace(record, waits=False, acted_at=moment)
 
-    return tuple(started(mark) if mark.key == key else mark for mark in found)
+    return tuple(started(record) if record.key == key else record for record in found)
 
 
 def stopped_among(members: Iterable[Member]) -> list[Member]:
@@ -71,14 +73,16 @@ def stopped_among(members: Iterable[Member]) -> list[Member]:
     return [one for one in members if one.instance.power_state in _STOPPED]
 
 
-def with_stops(found: Sequence[Mark], stopped: Sequence[Member], now: datetime) -> tuple[Mark, ...]:
+def with_stops(
+    found: Sequence[DisruptionRecord], stopped: Sequence[Member], now: datetime
+) -> tuple[DisruptionRecord, ...]:
     """Record VMs as stopped by a person: a withdrawn request may have overwritten that."""
-    keys = {marks.key_of(one) for one in stopped}
+    keys = {disruption_records.key_of(one) for one in stopped}
     return tuple(
-        replace(mark, waits=False, acted_at=tag_values.next_minute(now))
-        if mark.key in keys
-        else mark
-        for mark in marks.request(found, stopped, Action.STOP)
+        replace(record, waits=False, acted_at=tag_values.next_minute(now))
+        if record.key in keys
+        else record
+        for record in disruption_records.request(found, stopped, Action.STOP)
     )
 
 
@@ -101,12 +105,12 @@ def _too_few(context: PlanningContext, member: Member) -> str:
 
 def _serves(context: PlanningContext, member: Member) -> bool:
     """Whether a VM certainly serves. One that is being restarted may still be shown as running."""
-    mark = context.marks.get(member.name)
+    record = context.disruption_records.get(member.name)
     is_settled = member.instance.provisioning_state is ProvisioningState.SUCCEEDED
     return (
         is_settled
         and context.serving[member.name] is Answer.YES
-        and not (mark and mark.has_no_traffic)
+        and not (record and record.has_no_traffic)
     )
 
 

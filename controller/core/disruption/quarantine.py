@@ -10,7 +10,7 @@ from datetime import UTC, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
-from controller.core.disruption.marks import key_of
+from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine_record import (
     MAX_VMS,
     Entry,
@@ -102,8 +102,8 @@ def _after_drain(
     context: PlanningContext, draft: PlanDraft, entry: Entry, member: Member
 ) -> Entry | None:
     """The quarantine begins when the VM gets no new connections and its hooks are done. Another request for it ends it."""
-    mark = context.marks.get(member.name)
-    if mark is None or mark.reason is not Reason.ASKED or mark.action is not Action.DRAIN:
+    record = context.disruption_records.get(member.name)
+    if record is None or record.reason is not Reason.ASKED or record.action is not Action.DRAIN:
         return None
     work = next((one for one in draft.disruptions if one.instance == member.name), None)
     has_hooks = bool(context.fleet.drain and context.fleet.drain.hooks)
@@ -112,7 +112,7 @@ def _after_drain(
     is_drained = work and (
         work.stage is Stage.RESTING or (work.stage is Stage.DRAINING and only_waits)
     )
-    has_begun = mark.drained_at is not None and not mark.is_provisional
+    has_begun = record.drained_at is not None and not record.is_provisional
     if not (has_begun and is_drained):
         return entry
     draft.notes.append(f"{member.name} is drained, and its quarantine begins")

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import key_of
+from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine import is_in_use
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.reasons import Prevented

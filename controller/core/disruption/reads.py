@@ -6,13 +6,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_active
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model.serials import member_name
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout import versions
 from controller.core.rollout.member_tags import differing_tags
 from controller.core.rollout.progress import State, key_of_pool, read_progress
-from controller.core.warm_pool import record
+from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -28,23 +28,23 @@ _LIST_LAG = timedelta(minutes=5)
 
 def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str, ...]:
     """Return the VMs to read by name, because a list may show them as they were before a request, or not at all."""
-    found = marks.read_marks(observed)
-    members = {marks.key_of(one): one for one in observed.members} if found else {}
+    found = disruption_records.read_records(observed)
+    members = {disruption_records.key_of(one): one for one in observed.members} if found else {}
     changing = [
-        members[mark.key].name
-        for mark in found
-        if mark.key in members
-        and mark.action is not Action.REPLACE
-        and not mark.waits
-        and not mark.is_by_person
+        members[record.key].name
+        for record in found
+        if record.key in members
+        and record.action is not Action.REPLACE
+        and not record.waits
+        and not record.is_by_person
     ]
-    # The mark of a VM that no longer exists is removed. That must not happen to one that is only missing in the list.
+    # The record of a VM that no longer exists is removed. That must not happen to one that is only missing in the list.
     unlisted = [
-        member_name(fleet.vm_prefix, int(mark.key)) if mark.key.isdecimal() else mark.key
-        for mark in found
-        if mark.reason
-        and mark.key not in members
-        and (mark.has_no_traffic or mark.action is not Action.REPLACE)
+        member_name(fleet.vm_prefix, int(record.key)) if record.key.isdecimal() else record.key
+        for record in found
+        if record.reason
+        and record.key not in members
+        and (record.has_no_traffic or record.action is not Action.REPLACE)
     ]
     recent = {
         name for name, _, moment in memory.tagged if observed.observed_at - moment < _LIST_LAG
@@ -52,16 +52,16 @@ def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str
     tagged = [
         one.name for one in observed.owned if one.name in recent and differing_tags(fleet, one)
     ]
-    return (*changing, *unlisted, *tagged, *record.names_to_read(fleet, observed))
+    return (*changing, *unlisted, *tagged, *warm_pool.names_to_read(fleet, observed))
 
 
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
-    found = marks.read_marks(observed)
+    found = disruption_records.read_records(observed)
     has_lost_tags = observed.exists and observed.serials is None
-    is_drained = any(mark.has_no_traffic for mark in found)
+    is_drained = any(record.has_no_traffic for record in found)
     # A scale-in must know which VMs get no connections before it chooses others.
-    may_begin = len(observed.owned) > fleet.replicas or any(not mark.waits for mark in found)
+    may_begin = len(observed.owned) > fleet.replicas or any(not record.waits for record in found)
     if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
@@ -97,7 +97,10 @@ def _images(fleet: Fleet, observed: Observed) -> Iterator[Document]:
         read_progress(observed),
         count_active(fleet, observed, observed.observed_at),
     )
-    has_marks = any(not mark.waits and not mark.is_by_person for mark in marks.read_marks(observed))
+    has_disruptions = any(
+        not record.waits and not record.is_by_person
+        for record in disruption_records.read_records(observed)
+    )
     for pool in fleet.pools:
         progress = recorded.get(key_of_pool(pool.name))
         if progress is None:
@@ -105,7 +108,7 @@ def _images(fleet: Fleet, observed: Observed) -> Iterator[Document]:
         is_edited = not versions.has_digest(versions.version_of(pool), progress.target)
         if not (
             is_edited
-            or has_marks
+            or has_disruptions
             or progress.state is State.ROLLING
             or present[pool.name] < pool.replicas
         ):

@@ -1,6 +1,6 @@
 """Rebalancing: VMs are replaced to make the spread even, to leave excluded zones, and to return from Regular to Spot.
 
-A VM is marked only if the planner would create the right one in its place, and loses its mark if that is no longer so.
+A VM is marked only if the planner would create the right one in its place, and loses its record if that is no longer so.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def find_spot_returns(context: PlanningContext) -> Iterator[Candidate]:
 
 
 def is_refused(context: PlanningContext) -> bool:
-    """Whether a VM loses its mark because the one in its place cannot be created."""
+    """Whether a VM loses its record because the one in its place cannot be created."""
     found = {one.member.name for one in _candidates(context)}
     marked = (one for reason in REASONS for one, _ in begun(context, reason))
     return context.fleet.rebalance is not None and any(one.name not in found for one in marked)
@@ -308,7 +308,7 @@ def _lacking_regular(context: PlanningContext, pool: Pool) -> int:
 
 
 def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
-    """Whether a new VM in a cell is what the reason of a mark requires."""
+    """Whether a new VM in a cell is what the reason of a record requires."""
     if reason is Reason.SPOT_RETURN:
         return cell.priority is Priority.SPOT and _is_surplus(context, member, reason, ())
     if _is_outside(context, member):

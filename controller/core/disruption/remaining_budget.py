@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect
+from controller.core.disruption.disruption_records import format_records, key_of, read_records
 from controller.core.disruption.drain import must_be_idle
-from controller.core.disruption.marks import format_marks, key_of, read_marks
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.work import (
     Work,
@@ -53,20 +53,20 @@ _NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
 def _is_marked(context: PlanningContext, pool: Pool) -> bool:
     return any(
-        context.pools.get(name) is pool and needs_substitute(context, mark.reason, mark.action)
-        for name, mark in context.marks.items()
-        if not mark.waits
+        context.pools.get(name) is pool and needs_substitute(context, record.reason, record.action)
+        for name, record in context.disruption_records.items()
+        if not record.waits
     )
 
 
 def _waits_for_job(context: PlanningContext, work: Work) -> bool:
     """Whether a VM is closed for new work, and keeps its place until it is idle."""
-    is_closed = is_committed(work.mark) and work.mark.acted_at is None
-    return is_closed and must_be_idle(context, work.candidate, work.mark)
+    is_closed = is_committed(work.record) and work.record.acted_at is None
+    return is_closed and must_be_idle(context, work.candidate, work.record)
 
 
 def tag_room(context: PlanningContext) -> int:
-    """Return how many characters the marks may have. The entries at the ends of its parts leave some unused."""
+    """Return how many characters the records may have. The entries at the ends of its parts leave some unused."""
     found = context.observed.scale_set.tags if context.observed.scale_set else {}
     own = {
         name.lower()
@@ -81,18 +81,20 @@ def tag_room(context: PlanningContext) -> int:
 
 
 def full_length(context: PlanningContext, member: Member, action: Action) -> int:
-    """Return how many characters the mark of a VM can get, with the space after it."""
+    """Return how many characters the record of a VM can get, with the space after it."""
     is_drained = context.fleet.drain is not None or action is Action.DRAIN
     return len(key_of(member)) + 3 + 7 * is_drained + 10 * (action is not Action.REPLACE)
 
 
 def used_length(context: PlanningContext) -> int:
-    """Return how many characters the present marks can get."""
+    """Return how many characters the present records can get."""
     members = {one.name: one for one in context.observed.owned}
-    unknown = format_marks(mark for mark in read_marks(context.observed) if mark.reason is None)
+    unknown = format_records(
+        record for record in read_records(context.observed) if record.reason is None
+    )
     return len(unknown) + sum(
-        len(mark.text) + 1 if mark.waits else full_length(context, members[name], mark.action)
-        for name, mark in context.marks.items()
+        len(record.text) + 1 if record.waits else full_length(context, members[name], record.action)
+        for name, record in context.disruption_records.items()
     )
 
 
@@ -125,13 +127,13 @@ class RemainingBudget:
         """Give a place to a candidate, or return why it gets none."""
         pool = self._context.pools[one.member.name].name
         is_free = one.action in _OUTSIDE_BUDGET and one.reason is Reason.ASKED
-        if work and is_overdue(self._context, work.mark):
+        if work and is_overdue(self._context, work.record):
             self._surplus[pool] -= 1
             self._substitutes[pool] = max(0, self._substitutes[pool] - 1)
             return None
         obstacle = (
             None
-            if is_free or (work and is_committed(work.mark))
+            if is_free or (work and is_committed(work.record))
             else self._in_budget(one, pool, work)
         )
         if obstacle is None and work is None:
@@ -184,7 +186,7 @@ class RemainingBudget:
             return _STARTING
         if self._surplus[pool] > 0 and _leaves_gap(context, one):
             return _SURPLUS_FIRST
-        before = context.marks.get(one.member.name)
+        before = context.disruption_records.get(one.member.name)
         length = full_length(context, one.member, one.action) - (
             len(before.text) + 1 if before else 0
         )
@@ -203,7 +205,7 @@ class RemainingBudget:
         if self._pace.count >= limit:
             words = f"update.perHour allows {limit} an hour"
             return Blocked(Prevented.PER_HOUR, words, until=self._pace.next_free(now))
-        self._pace = self._pace.with_marks(1, now)
+        self._pace = self._pace.with_marked(1, now)
         return None
 
 

@@ -1,6 +1,6 @@
 """Repair: if the spec has ``repair``, VMs that do not serve are restarted, redeployed and in the end replaced.
 
-Each attempt follows a grace period. The mark of the VM stores the latest one, so that a new process continues with the next.
+Each attempt follows a grace period. The record of the VM stores the latest one, so that a new process continues with the next.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.candidate import Candidate, Effect, begun, present_marks
+from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 SECOND_TRY = timedelta(hours=1)
@@ -40,17 +40,17 @@ def find_unhealthy(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs that are unhealthy or have failed, and those on which an attempt was made a short while ago."""
     if context.fleet.repair is None:
         return
-    marks = {one.name: mark for one, mark in begun(context, Reason.UNHEALTHY)}
+    records = {one.name: record for one, record in begun(context, Reason.UNHEALTHY)}
     in_rollout = _left_to_rollouts(context)
     for member in context.by_phase.active:
-        mark = marks.get(member.name)
-        if mark is None and context.health[member.name] is not Answer.NO:
+        record = records.get(member.name)
+        if record is None and context.health[member.name] is not Answer.NO:
             continue
         if member.adopted or member.name in in_rollout:
             continue
         if _is_broken(context, member) and (actions := _actions(context, member)):
-            yield _with_limits(context, _next_attempt(context, member, mark, actions))
-        elif mark and (recent := _after_attempt(context, member, mark)):
+            yield _with_limits(context, _next_attempt(context, member, record, actions))
+        elif record and (recent := _after_attempt(context, member, record)):
             yield recent
 
 
@@ -59,10 +59,10 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
     repair = context.fleet.repair
     if repair is None or Action.RESTART not in repair.actions:
         return
-    marks = present_marks(context)
+    records = present_records(context)
     for member in context.by_phase.active:
-        mark = marks.get(member.name)
-        own = mark if mark and mark.reason is Reason.STOPPED else None
+        record = records.get(member.name)
+        own = record if record and record.reason is Reason.STOPPED else None
         if member.instance.power_state is not PowerState.STOPPED or member.adopted:
             if own and (recent := _after_attempt(context, member, own)):
                 yield recent
@@ -70,11 +70,13 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
             yield _start_once(context, member, own)
 
 
-def _start_once(context: PlanningContext, member: Member, mark: Mark | None) -> Candidate:
+def _start_once(
+    context: PlanningContext, member: Member, record: DisruptionRecord | None
+) -> Candidate:
     candidate = Candidate(member, Reason.STOPPED, "it has shut down", Action.START)
-    if mark is None or mark.acted_at is None:
+    if record is None or record.acted_at is None:
         return _with_limits(context, _in_grace(context, candidate, _due(context, member)))
-    if mark.is_in_progress(member.instance, context.now):
+    if record.is_in_progress(member.instance, context.now):
         return candidate
     words = "it was started once and is stopped again; start it, or replace it"
     return candidate.hindered(
@@ -115,21 +117,24 @@ def _actions(context: PlanningContext, member: Member) -> list[Action]:
 
 
 def _next_attempt(
-    context: PlanningContext, member: Member, mark: Mark | None, actions: Sequence[Action]
+    context: PlanningContext,
+    member: Member,
+    record: DisruptionRecord | None,
+    actions: Sequence[Action],
 ) -> Candidate:
     is_off = classify(member.instance, context.now) is Phase.FAILED
     why = "it is off after a failed operation" if is_off else "it is unhealthy"
-    if mark is None or mark.action not in _LEVEL:
+    if record is None or record.action not in _LEVEL:
         first = Candidate(member, Reason.UNHEALTHY, why, actions[0])
         return _in_grace(context, first, _due(context, member))
-    tried = Candidate(member, Reason.UNHEALTHY, why, mark.action)
-    later = [one for one in actions if _LEVEL[one] >= _LEVEL[mark.action] + bool(mark.acted_at)]
-    if mark.acted_at is None:
+    tried = Candidate(member, Reason.UNHEALTHY, why, record.action)
+    later = [one for one in actions if _LEVEL[one] >= _LEVEL[record.action] + bool(record.acted_at)]
+    if record.acted_at is None:
         return replace(tried, action=later[0] if later else actions[0])
-    due = max(_due(context, member), mark.acted_at + failures.grace_period(context.fleet))
+    due = max(_due(context, member), record.acted_at + failures.grace_period(context.fleet))
     if context.now < due:
         return _in_grace(context, tried, due)
-    why = f"{why}, also after {_AGAIN[mark.action]}"
+    why = f"{why}, also after {_AGAIN[record.action]}"
     if later:
         return replace(tried, action=later[0], why=why)
     failed = Blocked(
@@ -138,19 +143,21 @@ def _next_attempt(
     return replace(tried, why=why).hindered(failed, Effect.RESTS, needs_person=True)
 
 
-def _after_attempt(context: PlanningContext, member: Member, mark: Mark) -> Candidate | None:
-    """Keep the mark of a VM that seems repaired for a while, so that the next action follows if it is not."""
-    if mark.acted_at is None or mark.reason is None:
+def _after_attempt(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> Candidate | None:
+    """Keep the record of a VM that seems repaired for a while, so that the next action follows if it is not."""
+    if record.acted_at is None or record.reason is None:
         return None
-    end = mark.acted_at + 2 * failures.grace_period(context.fleet)
-    candidate = Candidate(member, mark.reason, "it did not serve", mark.action)
-    is_over = context.now >= max(end, mark.acted_at + failures.progress_deadline(context.fleet))
-    if mark.is_in_progress(member.instance, context.now) and not is_over:
+    end = record.acted_at + 2 * failures.grace_period(context.fleet)
+    candidate = Candidate(member, record.reason, "it did not serve", record.action)
+    is_over = context.now >= max(end, record.acted_at + failures.progress_deadline(context.fleet))
+    if record.is_in_progress(member.instance, context.now) and not is_over:
         return candidate
     if context.now >= end:
         return None
     watched = Blocked(
-        Prevented.GRACE_PERIOD, f"it is watched after {_AGAIN.get(mark.action)}", until=end
+        Prevented.GRACE_PERIOD, f"it is watched after {_AGAIN.get(record.action)}", until=end
     )
     serves_again = context.health[member.name] is Answer.YES
     return replace(candidate, serves_again=serves_again).hindered(watched, Effect.RESTS)

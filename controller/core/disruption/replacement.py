@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.outcome import Outcomes
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
@@ -52,7 +52,7 @@ def advance_work(
     active: Sequence[Member],
     needed_approval: Callable[[PlanDraft], Approval | None],
 ) -> None:
-    """Decide about each VM whose mark was observed."""
+    """Decide about each VM whose record was observed."""
     context, draft = outcomes.context, outcomes.draft
     deleted = {one.name for one in draft.deleted}
     works = [one for one in marking.select(context).active if one.member.name not in deleted]
@@ -61,7 +61,7 @@ def advance_work(
     present = [one for one in active if one.name not in deleted]
     unapproved = _unapproved(context, draft, works, present, needed_approval)
     # VMs that are out of service are counted before any other is taken out.
-    works.sort(key=lambda one: (not is_committed(one.mark), not one.mark.restoring))
+    works.sort(key=lambda one: (not is_committed(one.record), not one.record.restoring))
     needed_back = _needed_back(outcomes, works, present)
     leaving = _leaving_voter(context, draft, needed_approval)
     advancer = _Advancer(outcomes, present, unapproved, needed_back, leaving)
@@ -78,7 +78,7 @@ def _needed_back(
     drained = [
         one
         for one in works
-        if one.mark.has_no_traffic and not (one.mark.acted_at or one.mark.stays_drained)
+        if one.record.has_no_traffic and not (one.record.acted_at or one.record.stays_drained)
     ]
     if len(drained) <= 1:
         return None
@@ -102,8 +102,8 @@ def _leaving_voter(
         one for one in draft.steps if isinstance(one, Delete) and one.reason is Reason.SCALE_IN
     )
     names = [victim.instance for step in steps for victim in step.victims]
-    marks = filter(None, map(context.marks.get, names))
-    if not names or any(is_overdue(context, mark) for mark in marks):
+    records = filter(None, map(context.disruption_records.get, names))
+    if not names or any(is_overdue(context, record) for record in records):
         return None
     approval = needed_approval(draft)
     if approval is not None and not (approval.given or approval.removes_pool):
@@ -138,53 +138,57 @@ class _Advancer:
 
     def advance(self, work: Work) -> None:
         """Take the next step for one VM, or record what it waits for."""
-        one, mark, outcomes = (
+        one, record, outcomes = (
             work.candidate,
-            replace(work.mark, reason=work.candidate.reason),
+            replace(work.record, reason=work.candidate.reason),
             self._outcomes,
         )
         if self._context.observed.locks is None:
-            outcomes.add(one, mark, Stage.DRAINING if mark.drained_at else Stage.MARKED, _NO_LOCKS)
-        elif mark.action is Action.UPDATE:
-            actions.update(outcomes, one, mark)
-        elif mark.acted_at is not None:
-            actions.after_request(outcomes, one, mark)
+            outcomes.add(
+                one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, _NO_LOCKS
+            )
+        elif record.action is Action.UPDATE:
+            actions.update(outcomes, one, record)
+        elif record.acted_at is not None:
+            actions.after_request(outcomes, one, record)
         elif obstacle := self._obstacle(work):
-            self._keep(work, mark, obstacle)
+            self._keep(work, record, obstacle)
         else:
             self._take(work)
-            self._drain_and_act(replace(work, mark=mark))
+            self._drain_and_act(replace(work, record=record))
 
-    def _keep(self, work: Work, mark: Mark, obstacle: Blocked) -> None:
+    def _keep(self, work: Work, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Let a VM serve. One that is about to be evicted is drained nevertheless, unless no other would be left."""
         context, one = self._context, work.candidate
         is_lost = one.is_imminent and one.effect is Effect.NONE
         is_drained = (
             is_lost and drain.is_needed(context, one.member) and self._floor.has_other(one.member)
         )
-        if is_drained or mark.has_no_traffic:
+        if is_drained or record.has_no_traffic:
             self._floor.take(work, begins=False)
         if not is_drained:
-            self._outcomes.restore(one, mark, Stage.MARKED, obstacle)
-        elif mark.drained_at is None:
+            self._outcomes.restore(one, record, Stage.MARKED, obstacle)
+        elif record.drained_at is None:
             self._outcomes.add(
-                one, mark.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits
+                one, record.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits
             )
         else:
-            mark, state = drain.draining(context, one, mark)
+            record, state = drain.draining(context, one, record)
             self._outcomes.carry_out(state)
-            self._outcomes.add(one, mark, Stage.DRAINING, state.waits or obstacle)
+            self._outcomes.add(one, record, Stage.DRAINING, state.waits or obstacle)
 
     def _obstacle(self, work: Work) -> Blocked | None:
         """Return why a VM has to serve, or to serve again."""
-        one, mark = work.candidate, work.mark
-        if mark.action is Action.START:
+        one, record = work.candidate, work.record
+        if record.action is Action.START:
             return one.obstacle if one.effect is Effect.HALTS else None
-        if is_committed(mark):
+        if is_committed(record):
             return self._floor.shortage(work)
         if one.effect is Effect.HALTS:
             return one.obstacle
-        for_deletion = self._deletion_obstacle if mark.action is Action.REPLACE else lambda _: None
+        for_deletion = (
+            self._deletion_obstacle if record.action is Action.REPLACE else lambda _: None
+        )
         found = self._floor.shortage(work) or for_deletion(work) or self._floor.other_work(work)
         may_vote = self._context.health[one.member.name] is not Answer.NO
         return found or (self._leaving_voter if may_vote else None)
@@ -224,35 +228,35 @@ class _Advancer:
         )
 
     def _take(self, work: Work) -> None:
-        if work.mark.action is not Action.START:
-            self._floor.take(work, begins=not is_overdue(self._context, work.mark))
-        if work.mark.action is Action.REPLACE:
+        if work.record.action is not Action.START:
+            self._floor.take(work, begins=not is_overdue(self._context, work.record))
+        if work.record.action is Action.REPLACE:
             self._left[self._context.pools[work.member.name].name] -= 1
             self._leaving.add(work.member.name)
 
     def _drain_and_act(self, work: Work) -> None:
-        context, one, mark, outcomes = self._context, work.candidate, work.mark, self._outcomes
-        is_drained = mark.action is Action.DRAIN or (
-            mark.action is not Action.START and drain.is_needed(context, one.member)
+        context, one, record, outcomes = self._context, work.candidate, work.record, self._outcomes
+        is_drained = record.action is Action.DRAIN or (
+            record.action is not Action.START and drain.is_needed(context, one.member)
         )
-        if is_drained and mark.drained_at is None:
-            outcomes.add(one, mark.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits)
+        if is_drained and record.drained_at is None:
+            outcomes.add(one, record.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits)
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None
-        if needed_back and mark.is_provisional:
-            outcomes.add(one, mark, Stage.DRAINING, needed_back)
+        if needed_back and record.is_provisional:
+            outcomes.add(one, record, Stage.DRAINING, needed_back)
             return
-        mark, state = (
-            drain.draining(context, one, mark) if is_drained else (mark, drain.DrainState())
+        record, state = (
+            drain.draining(context, one, record) if is_drained else (record, drain.DrainState())
         )
         outcomes.carry_out(state)
         if waits := state.waits or needed_back:
-            outcomes.add(one, mark, Stage.DRAINING, waits)
-        elif mark.action is Action.REPLACE:
-            self._delete(replace(work, mark=mark))
+            outcomes.add(one, record, Stage.DRAINING, waits)
+        elif record.action is Action.REPLACE:
+            self._delete(replace(work, record=record))
         else:
-            actions.operate(outcomes, one, mark)
+            actions.operate(outcomes, one, record)
 
     def _is_kept(self, work: Work) -> bool:
         """Put a failed VM into quarantine if the spec wants that, and its successor does not need its quota or address."""
@@ -261,7 +265,7 @@ class _Advancer:
             work.candidate.reason in {Reason.UNHEALTHY, Reason.FAILED},
         )
         if (
-            not (has_failed and repair and repair.keep_failed and work.mark.drained_at)
+            not (has_failed and repair and repair.keep_failed and work.record.drained_at)
             or self._floor.early
         ):
             return False
@@ -274,11 +278,11 @@ class _Advancer:
                 limit = Blocked(
                     Prevented.MAX_DELETE, limits.max_delete_words(self._context.fleet.limits)
                 )
-                outcomes.add(one, work.mark, Stage.MARKED, limit)
+                outcomes.add(one, work.record, Stage.MARKED, limit)
                 return
             self._inferred_left -= 1
         if self._is_kept(work):
-            outcomes.marks[one.member.name] = None
+            outcomes.disruption_records[one.member.name] = None
             outcomes.draft.notes.append(f"{one.member.name} has failed, and is kept for analysis")
             return
         successor = outcomes.successors.get(one.member.name)
@@ -286,7 +290,7 @@ class _Advancer:
         why += slot_words(self._context.fleet, one.member.instance)
         self.victims.setdefault(one.reason, []).append(Victim(one.member.name, why))
         outcomes.draft.deleted.append(one.member)
-        outcomes.add(one, work.mark, Stage.IN_PROGRESS)
+        outcomes.add(one, work.record, Stage.IN_PROGRESS)
 
 
 def _inferred_left(context: PlanningContext, draft: PlanDraft) -> int:
@@ -306,7 +310,7 @@ def _unapproved(
     needed_approval: Callable[[PlanDraft], Approval | None],
 ) -> frozenset[str]:
     """Add the VMs that nothing replaces to the requested deletions, and return them if these wait for an approval."""
-    replaced = [one.member for one in works if one.mark.action is Action.REPLACE]
+    replaced = [one.member for one in works if one.record.action is Action.REPLACE]
     surplus = _without_substitute(context, replaced, present)
     draft.explicit += [Victim(name, "the spec wants fewer VMs") for name in sorted(surplus)]
     approval = needed_approval(draft) if surplus else None

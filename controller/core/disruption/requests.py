@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 _WHY = {
@@ -38,33 +38,35 @@ _NOT_IN = {
 
 def find_requests(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs with a request that is not carried out yet, and those that stay stopped or drained."""
-    for member, mark in begun(context, Reason.ASKED):
-        why = _WHY.get(mark.action, f"{mark.action} was requested")
-        candidate = Candidate(member, Reason.ASKED, why, mark.action)
+    for member, record in begun(context, Reason.ASKED):
+        why = _WHY.get(record.action, f"{record.action} was requested")
+        candidate = Candidate(member, Reason.ASKED, why, record.action)
         target = f"{context.fleet.title}/{member.name}"
         if (
-            mark.action is Action.DRAIN
-            and mark.drained_at
-            and not (mark.waits or mark.is_provisional)
+            record.action is Action.DRAIN
+            and record.drained_at
+            and not (record.waits or record.is_provisional)
         ):
             words = f"it stays drained until `evenkeel drain {target} --cancel`"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
-        elif mark.acted_at is None and member.instance.power_state in _NOT_IN.get(mark.action, ()):
+        elif record.acted_at is None and member.instance.power_state in _NOT_IN.get(
+            record.action, ()
+        ):
             words = f"it is {member.instance.power_state}; start it, or withdraw the request with --cancel"
             off = Blocked(Prevented.SWITCHED_OFF, words)
             yield candidate.hindered(off, Effect.FORBIDS, needs_person=True)
-        elif not _is_carried_out(context, member, mark):
+        elif not _is_carried_out(context, member, record):
             yield candidate
-        elif mark.is_by_person and member.instance.power_state is not PowerState.RUNNING:
+        elif record.is_by_person and member.instance.power_state is not PowerState.RUNNING:
             words = f"it stays off until `evenkeel start {target}`"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
 
 
-def _is_carried_out(context: PlanningContext, member: Member, mark: Mark) -> bool:
+def _is_carried_out(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
     """Whether the action has ended, and the VM serves again if it should. If that takes too long, it is left to repair."""
-    if mark.acted_at is None:
-        return mark.action is Action.START and member.instance.power_state is PowerState.RUNNING
-    if context.now >= mark.acted_at + progress_deadline(context.fleet):
+    if record.acted_at is None:
+        return record.action is Action.START and member.instance.power_state is PowerState.RUNNING
+    if context.now >= record.acted_at + progress_deadline(context.fleet):
         return True
-    is_as_asked = mark.is_by_person or context.health[member.name] is Answer.YES
-    return is_as_asked and not mark.is_in_progress(member.instance, context.now)
+    is_as_asked = record.is_by_person or context.health[member.name] is Answer.YES
+    return is_as_asked and not record.is_in_progress(member.instance, context.now)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain, marking, remaining_budget
 from controller.core.disruption.candidate import Candidate
-from controller.core.disruption.marks import Mark, key_of
+from controller.core.disruption.disruption_records import DisruptionRecord, key_of
 from controller.core.disruption.work import is_committed
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
@@ -60,24 +60,24 @@ def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> Non
     """Continue the requested drain of VMs whose pool is removed. No other rule acts on VMs without a pool."""
     context = outcomes.context
     for member in members:
-        mark = context.marks.get(member.name)
-        if mark and mark.reason is Reason.ASKED and mark.action is Action.DRAIN:
+        record = context.disruption_records.get(member.name)
+        if record and record.reason is Reason.ASKED and record.action is Action.DRAIN:
             one = Candidate(member, Reason.ASKED, "its quarantine was requested", Action.DRAIN)
-            mark, state = drain.draining(context, one, mark)
+            record, state = drain.draining(context, one, record)
             outcomes.carry_out(state)
-            outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)
+            outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)
 
 
 def _order(context: PlanningContext, name: str) -> tuple[bool, bool]:
     """Put marked VMs first, but broken voters before them: the majority was checked without those."""
     is_doubtful = context.fleet.quorum is not None and context.health[name] is not Answer.YES
-    return not is_doubtful, name not in context.marks
+    return not is_doubtful, name not in context.disruption_records
 
 
 def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
     """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back."""
     staying = [one.name for one in context.by_phase.active if one.name not in leaving]
-    drained = {name for name, mark in context.marks.items() if mark.has_no_traffic}
+    drained = {name for name, record in context.disruption_records.items() if record.has_no_traffic}
     serving: Counter[str | None] = Counter()
     returning: set[str | None] = set()
     for name in (one for one in staying if context.serving[one] is Answer.YES):
@@ -105,13 +105,14 @@ class _Drainer:
             remaining_budget.tag_room(context) - remaining_budget.used_length(context) - sum(new)
         )
         self._voters = sum(
-            mark is not None and is_committed(mark) for mark in outcomes.marks.values()
+            record is not None and is_committed(record)
+            for record in outcomes.disruption_records.values()
         )
 
     def is_drained(self, one: Candidate) -> bool:
         """Take the next step of the drain of a VM, and return whether it may be deleted."""
         outcomes, context, member = self._outcomes, self._outcomes.context, one.member
-        before = context.marks.get(member.name)
+        before = context.disruption_records.get(member.name)
         if not drain.is_needed(context, member):
             return True
         if obstacle := self._obstacle(one, before):
@@ -120,34 +121,35 @@ class _Drainer:
             else:
                 self._keep_request(one, before, obstacle)
             return False
-        mark, state = Mark(key_of(member), Reason.SCALE_IN).draining(context.now), drain.BEGINNING
+        record = DisruptionRecord(key_of(member), Reason.SCALE_IN).draining(context.now)
+        state = drain.BEGINNING
         if before and before.drained_at:
             by_person = before.action is Action.DRAIN or before.stays_drained
-            mark = replace(
-                mark,
+            record = replace(
+                record,
                 drained_at=before.drained_at,
                 is_provisional=before.is_provisional,
                 stays_drained=by_person,
             )
             if before.reason is Reason.SCALE_IN:
-                mark, state = drain.draining(context, one, mark)
+                record, state = drain.draining(context, one, record)
         outcomes.carry_out(state)
-        outcomes.add(one, mark, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
+        outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
         return state.waits is None
 
-    def _keep_request(self, one: Candidate, mark: Mark, obstacle: Blocked) -> None:
+    def _keep_request(self, one: Candidate, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Keep what a person has asked for while the VM waits, because the scale-in may yet choose another one."""
         works = marking.select(self._outcomes.context).active
-        if mark.reason is not Reason.ASKED or all(
+        if record.reason is not Reason.ASKED or all(
             work.member.name != one.member.name for work in works
         ):
             return
-        if obstacle is _ONE_VOTER and mark.acted_at is None:
-            self._outcomes.restore(one, mark, Stage.PENDING, obstacle)
+        if obstacle is _ONE_VOTER and record.acted_at is None:
+            self._outcomes.restore(one, record, Stage.PENDING, obstacle)
         else:
-            self._outcomes.add(one, mark, Stage.PENDING, obstacle)
+            self._outcomes.add(one, record, Stage.PENDING, obstacle)
 
-    def _obstacle(self, one: Candidate, before: Mark | None) -> Blocked | None:
+    def _obstacle(self, one: Candidate, before: DisruptionRecord | None) -> Blocked | None:
         context = self._outcomes.context
         if context.fleet.quorum and self._voters:
             return _ONE_VOTER

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.candidate import Candidate, begun
-from controller.core.disruption.marks import key_of, read_marks
+from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import read_pace
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
@@ -51,21 +51,21 @@ def refusal(fleet: Fleet, member: Member) -> str | None:
 def find_noticed(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs with a notice, and those whose replacement has gone too far to end with their notice."""
     notices = context.observed.notices
-    marked = {one.name: mark for one, mark in begun(context, Reason.EVICTION_NOTICE)}
+    marked = {one.name: record for one, record in begun(context, Reason.EVICTION_NOTICE)}
     surplus, early = context.surplus(), []
     for member in context.by_phase.active:
         kind = notices.by_vm.get(member.instance.unique_id or "") if notices else None
-        mark = marked.get(member.name)
-        if not (kind or mark) or refusal(context.fleet, member):
+        record = marked.get(member.name)
+        if not (kind or record) or refusal(context.fleet, member):
             continue
         is_running = member.instance.power_state is PowerState.RUNNING
         is_imminent = kind is NoticeType.PREEMPT and is_running
         if not _can_be_replaced(context, member, is_imminent=is_imminent):
             continue
         found = Candidate(member, Reason.EVICTION_NOTICE, _WHY[kind], is_imminent=is_imminent)
-        if mark is None and not is_imminent:
-            early += [found] if is_running and member.name not in context.marks else []
-        elif kind or surplus[context.pools[member.name].name] or (mark and mark.drained_at):
+        if record is None and not is_imminent:
+            early += [found] if is_running and member.name not in context.disruption_records else []
+        elif kind or surplus[context.pools[member.name].name] or (record and record.drained_at):
             yield found
     if notices and early:
         yield from _within_limit(context, early, notices.early_percent, set(marked))
@@ -114,9 +114,9 @@ def _within_limit(
 def _recorded(context: PlanningContext) -> int:
     """Count the replacements for notices that are in progress, or have ended in the last hour."""
     marked = {
-        one.key for one in read_marks(context.observed) if one.reason is Reason.EVICTION_NOTICE
+        one.key for one in read_records(context.observed) if one.reason is Reason.EVICTION_NOTICE
     }
-    # An evicted VM keeps its mark for as long as a hold or a lock keeps the VM.
+    # An evicted VM keeps its record for as long as a hold or a lock keeps the VM.
     marked -= {
         key_of(one) for one in context.by_phase.failed if context.since(one) + _HOUR <= context.now
     }
@@ -134,9 +134,9 @@ def is_urgent(context: PlanningContext, draft: PlanDraft) -> bool:
     for one in draft.disruptions:
         if one.instance not in imminent or one.stage not in {Stage.MARKED, Stage.DRAINING}:
             continue
-        mark = context.marks.get(one.instance)
-        if mark is None or mark.is_provisional or mark.reason is not one.reason:
+        record = context.disruption_records.get(one.instance)
+        if record is None or record.is_provisional or record.reason is not one.reason:
             return True
-        if one.stage is Stage.DRAINING and mark.drained_at is None:
+        if one.stage is Stage.DRAINING and record.drained_at is None:
             return True
     return False

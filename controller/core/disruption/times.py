@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import rebalance
-from controller.core.disruption.marks import key_of, read_marks
+from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Phase, classify
@@ -22,21 +22,23 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 _DOWN = frozenset({*UNHEALTHY_PHASES, Phase.STOPPED})
 
 
-def new_tag_value(context: PlanningContext, marked: int, marks: Sequence[Mark]) -> str:
-    """Return the value of the tag after a plan has marked this many VMs on schedule, and has left these marks."""
+def new_tag_value(
+    context: PlanningContext, marked: int, records: Sequence[DisruptionRecord]
+) -> str:
+    """Return the value of the tag after a plan has marked this many VMs on schedule, and has left these records."""
     pace, wanted = read_pace(context.observed), context.fleet.rebalance
     not_serving = _not_serving(context, dict(pace.not_serving))
     recovered = tuple(sorted(outage.recoveries(context).items()))
     pace = replace(pace, not_serving=not_serving, recovered=recovered)
     if marked and context.fleet.update.per_hour is not None:
-        pace = pace.with_marks(marked, context.now)
-    if ended := _ended_notices(context, marks):
+        pace = pace.with_marked(marked, context.now)
+    if ended := _ended_notices(context, records):
         pace = pace.with_noticed(ended, context.now)
     if rebalance.is_refused(context):
         return replace(pace, refused_at=tag_values.next_minute(context.now)).text
@@ -45,13 +47,13 @@ def new_tag_value(context: PlanningContext, marked: int, marks: Sequence[Mark]) 
     return replace(pace, refused_at=None).text if is_over else pace.text
 
 
-def _ended_notices(context: PlanningContext, marks: Sequence[Mark]) -> int:
-    """Count the marks for eviction notices that end, unless their VMs stay. Both tags are written in one request."""
-    before = (one for one in read_marks(context.observed) if one.reason is Reason.EVICTION_NOTICE)
+def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]) -> int:
+    """Count the records for eviction notices that end, unless their VMs stay. Both tags are written in one request."""
+    before = (one for one in read_records(context.observed) if one.reason is Reason.EVICTION_NOTICE)
     ended = {one.key for one in before}
     if not ended:
         return 0
-    reasons = {one.key: one.reason for one in marks}
+    reasons = {one.key: one.reason for one in records}
     active = (key_of(one) for one in context.by_phase.active)
     ended -= {key for key in active if reasons.get(key) in {None, Reason.DRAIN_ENDED}}
     return sum(reasons.get(key) is not Reason.EVICTION_NOTICE for key in ended)
@@ -62,7 +64,7 @@ def _not_serving(
 ) -> tuple[tuple[int, datetime], ...]:
     """Return since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(progress.state is State.ROLLING for _, progress in advance.running(context))
-    needs_times = bool(context.fleet.repair or context.marks or is_rolling)
+    needs_times = bool(context.fleet.repair or context.disruption_records or is_rolling)
     records_all = needs_times and context.memory.is_first_pass
     keeps_stored = needs_times and bool(stored)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
@@ -87,8 +89,8 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
         is_down = classify(member.instance, context.now) in _DOWN or member.name in in_outage
         if not is_down or member.adopted or is_off_on_purpose(context, member):
             continue
-        mark = context.marks.get(member.name)
+        record = context.disruption_records.get(member.name)
         # After a request, the time starts again.
-        is_requested = mark is not None and mark.is_in_progress(member.instance, context.now)
+        is_requested = record is not None and record.is_in_progress(member.instance, context.now)
         if not is_requested:
             yield member

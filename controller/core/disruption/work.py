@@ -14,7 +14,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
 
@@ -24,10 +24,10 @@ DRAIN_STUCK_AFTER = timedelta(hours=24)
 
 @dataclass(frozen=True, slots=True)
 class Work:
-    """A candidate whose mark was observed."""
+    """A candidate whose record was observed."""
 
     candidate: Candidate
-    mark: Mark
+    record: DisruptionRecord
 
     @property
     def member(self) -> Member:
@@ -35,19 +35,21 @@ class Work:
         return self.candidate.member
 
 
-def is_committed(mark: Mark) -> bool:
+def is_committed(record: DisruptionRecord) -> bool:
     """Whether a VM was taken out of service or is being changed, so that the work keeps its place."""
-    return mark.acted_at is not None or (mark.drained_at is not None and not mark.stays_drained)
+    return record.acted_at is not None or (
+        record.drained_at is not None and not record.stays_drained
+    )
 
 
-def is_overdue(context: PlanningContext, mark: Mark) -> bool:
+def is_overdue(context: PlanningContext, record: DisruptionRecord) -> bool:
     """Whether a drain has not ended a day after its deadline."""
     drain = context.fleet.drain
-    if drain is None or mark.drained_at is None or mark.acted_at or mark.stays_drained:
+    if drain is None or record.drained_at is None or record.acted_at or record.stays_drained:
         return False
     return (
         context.now
-        >= mark.drained_at + timedelta(minutes=drain.timeout_minutes) + DRAIN_STUCK_AFTER
+        >= record.drained_at + timedelta(minutes=drain.timeout_minutes) + DRAIN_STUCK_AFTER
     )
 
 

@@ -1,4 +1,4 @@
-"""The guard's rules about VMs that are replaced, drained or restarted. It reads the tags with the marks on its own."""
+"""The guard's rules about VMs that are replaced, drained or restarted. It reads the tags with the disruption records on its own."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
 
-_WITHOUT_MARK = frozenset(
+_WITHOUT_RECORD = frozenset(
     {Reason.SCALE_IN, Reason.POOL_REMOVED, Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED}
 )
 _WITHOUT_DRAIN = frozenset({Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED})
@@ -35,22 +35,22 @@ def check(proposal: Proposal) -> Iterator[str]:
     """A VM is replaced, drained or restarted only if the scale set already named it for that when it was observed."""
     members = proposal.for_members
     fleet, observed, plan = members.fleet, members.observed, members.plan
-    marks = read_marks(observed)
+    records = read_records(observed)
     for name in sorted(replaced_names(plan)):
-        if not _REPLACEMENT.match(marks.get(name, "")):
+        if not _REPLACEMENT.match(records.get(name, "")):
             yield f"{name} would be replaced, but the scale set does not name it yet"
     for step in plan.operations:
-        mark = marks.get(step.instance, "")
-        if not (mark[:1].islower() and mark[1:2] == "/"):
+        record = records.get(step.instance, "")
+        if not (record[:1].islower() and record[1:2] == "/"):
             yield f"{step.instance} would get the request to {step.what}, but the scale set does not name it yet"
     for change in plan.traffic:
-        if change.stops and "@" not in marks.get(change.instance, ""):
+        if change.stops and "@" not in records.get(change.instance, ""):
             yield f"{change.instance} would be drained, but the scale set does not record that yet"
     if fleet.drain is not None:
-        yield from _undrained(observed, plan, marks)
+        yield from _undrained(observed, plan, records)
 
 
-def _undrained(observed: Observed, plan: Plan, marks: dict[str, str]) -> Iterator[str]:
+def _undrained(observed: Observed, plan: Plan, records: dict[str, str]) -> Iterator[str]:
     held = {one.instance for step in plan.held for one in step.victims}
     names = {
         one.instance
@@ -63,7 +63,7 @@ def _undrained(observed: Observed, plan: Plan, marks: dict[str, str]) -> Iterato
     }
     for member in observed.owned:
         is_running = member.instance.power_state is PowerState.RUNNING
-        if member.name in names and is_running and "@" not in marks.get(member.name, ""):
+        if member.name in names and is_running and "@" not in records.get(member.name, ""):
             yield f"{member.name} would be deleted or restarted without a drain"
 
 
@@ -72,18 +72,20 @@ def replaced_names(plan: Plan) -> set[str]:
     return {
         one.instance
         for step in plan.deletes
-        if step.reason not in _WITHOUT_MARK
+        if step.reason not in _WITHOUT_RECORD
         for one in step.victims
     }
 
 
-def read_marks(observed: Observed) -> dict[str, str]:
-    """Return the mark of each VM without its key, by name."""
+def read_records(observed: Observed) -> dict[str, str]:
+    """Return the disruption record of each VM without its key, by name."""
     found = observed.scale_set.tags if observed.scale_set else {}
     entries = (_ENTRY.fullmatch(one) for name in _TAGS for one in found.get(name, "").split())
-    marks = {one[1].lower().lstrip("0"): one[2] for one in reversed([*entries]) if one}
+    records = {one[1].lower().lstrip("0"): one[2] for one in reversed([*entries]) if one}
     return {
-        one.name: marks[key] for one in observed.owned if marks and (key := key_of(one)) in marks
+        one.name: records[key]
+        for one in observed.owned
+        if records and (key := key_of(one)) in records
     }
 
 
@@ -91,17 +93,20 @@ def allowed_surplus(fleet: Fleet, observed: Observed) -> Counter[str]:
     """Return by how many VMs each pool may exceed its replicas while others are replaced or restarted."""
     if fleet.identity:
         return stateful.surplus(fleet, observed)
-    marks = {
-        name: mark for name, mark in read_marks(observed).items() if _WITH_SUBSTITUTE.match(mark)
+    records = {
+        name: record
+        for name, record in read_records(observed).items()
+        if _WITH_SUBSTITUTE.match(record)
     }
     marked = [
         one
         for one in observed.owned
-        if one.name in marks and classify(one.instance, observed.observed_at) is not Phase.DELETING
+        if one.name in records
+        and classify(one.instance, observed.observed_at) is not Phase.DELETING
     ]
     present = Counter(one.pool or "" for one in marked)
     # A drain that does not end gives up its place in the budget, and its VM has a substitute.
-    drained = sum("@" in marks[one.name] for one in marked) if fleet.drain else 0
+    drained = sum("@" in records[one.name] for one in marked) if fleet.drain else 0
     surge = fleet.update.max_surge
     pools = {
         pool.name: max(

@@ -126,8 +126,8 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     running = {
         one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
     }
-    marks = disruption.read_marks(observed)
-    drained = {name for name, mark in marks.items() if "@" in mark}
+    records = disruption.read_records(observed)
+    drained = {name for name, record in records.items() if "@" in record}
     if not (taken & running) - drained:
         return
     left = len(running - restarted - set(plan.victims))

@@ -43,10 +43,10 @@ def check(proposal: Proposal) -> Iterator[str]:
     left, needed = len(voters - taken), fleet.replicas // 2 + 1
     if taken & may_vote and left < needed:
         yield f"only {left} admitted voters would be left; a majority is {needed}"
-    marks = disruption.read_marks(observed)
+    records = disruption.read_records(observed)
     changed = (restarted | disruption.replaced_names(plan)) & voters
     # A voter whose drain has begun is already out of service.
-    begun = sorted(name for name in changed if "@" not in marks.get(name, ""))
+    begun = sorted(name for name in changed if "@" not in records.get(name, ""))
     if len(begun) > 1:
         yield f"the voters {' and '.join(begun)} would be changed at the same time"
     for member in observed.owned if begun else ():

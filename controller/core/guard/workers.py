@@ -58,14 +58,14 @@ def lost_jobs(proposal: Proposal) -> Iterator[str]:
     fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
     if not fleet.scale_in.idle_metric:
         return
-    marks = disruption.read_marks(observed)
+    records = disruption.read_records(observed)
     names = _removed(plan, Reason.SCALE_IN) | _disrupted(observed, plan)
     quiet, series = timedelta(seconds=fleet.scale_in.quiet_seconds), observed.jobs
     for member in observed.members:
         if member.name not in names or member.instance.power_state is not PowerState.RUNNING:
             continue
         value = series.members.get(member.name) if series else None
-        drained = _DRAINED.search(marks.get(member.name, ""))
+        drained = _DRAINED.search(records.get(member.name, ""))
         if not (series and value and value.idle_since and drained):
             yield f"{member.name} would be removed or restarted, but is not known to be closed and idle"
             continue

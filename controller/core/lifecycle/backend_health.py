@@ -13,7 +13,7 @@ from datetime import timedelta
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.migration.record import read_record
 from controller.core.model import tags
 from controller.core.model.availability import Answer, Phase, serves
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.companions import CompanionMemory, PoolHealth
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.rollout.progress import Progress
@@ -81,8 +81,8 @@ def to_prove_for_migration(fleet: Fleet, observed: Observed) -> dict[str, list[s
 
 def _undrained(observed: Observed, vms: Mapping[str, list[str]]) -> dict[str, list[str]]:
     """Return the VMs whose probe no drain hides."""
-    marked = marks.marks_by_name(observed) if vms else {}
-    drained = {name for name, mark in marked.items() if mark.has_no_traffic}
+    marked = disruption_records.records_by_name(observed) if vms else {}
+    drained = {name for name, record in marked.items() if record.has_no_traffic}
     return {name: ids for name, ids in vms.items() if name not in drained}
 
 
@@ -129,13 +129,13 @@ def _by_role(fleet: Fleet, observed: Observed) -> dict[_Role, dict[str, list[str
     if fleet.absent or is_observe_only(fleet):
         return found
     now, progress = observed.observed_at, read_progress(observed)
-    marked = marks.marks_by_name(observed)
+    marked = disruption_records.records_by_name(observed)
     if not marked and all(one.state in {State.IDLE, State.DONE} for one in progress.values()):
         return found
     pools = assign_pools(fleet, observed.owned, now)
     successors = _successors(observed, marked, pools)
     for member in observed.owned:
-        pool, mark = pools.get(member.name), marked.get(member.name)
+        pool, record = pools.get(member.name), marked.get(member.name)
         if pool is None or member.adopted:
             continue
         own = progress.get(key_of_pool(pool.name))
@@ -145,7 +145,7 @@ def _by_role(fleet: Fleet, observed: Observed) -> dict[_Role, dict[str, list[str
             role = _Role.ABANDONED
         else:
             role = _Role.NEW if member.name in successors else _Role.OLD
-        if mark and mark.has_no_traffic:
+        if record and record.has_no_traffic:
             role = _Role.ABANDONED_DRAINED if role is _Role.ABANDONED else _Role.DRAINED
         if ids := backend_pools_of(_template_of(observed, member, pool)):
             found[role][member.name] = ids
@@ -153,7 +153,7 @@ def _by_role(fleet: Fleet, observed: Observed) -> dict[_Role, dict[str, list[str
 
 
 def _successors(
-    observed: Observed, marked: Mapping[str, Mark], pools: Mapping[str, Pool]
+    observed: Observed, marked: Mapping[str, DisruptionRecord], pools: Mapping[str, Pool]
 ) -> set[str]:
     """Return the VMs that replace others.
 
@@ -161,8 +161,8 @@ def _successors(
     still to be replaced. Otherwise a series of replacements could end with no VM that gets traffic.
     """
     first: dict[str, int] = {}
-    for name, mark in marked.items():
-        if mark.action is Action.REPLACE and mark.reason not in _NO_SERIES and name in pools:
+    for name, record in marked.items():
+        if record.action is Action.REPLACE and record.reason not in _NO_SERIES and name in pools:
             serial, pool = serial_of(name) or 0, pools[name].name
             first[pool] = min(serial, first.get(pool, serial))
 

@@ -208,8 +208,12 @@ def _reason(context: PlanningContext, replaced: Member) -> Reason:
 
 def _stays(context: PlanningContext, member: Member) -> bool:
     """Whether a VM gets a substitute only for the time of a restart or another operation."""
-    mark = context.marks.get(member.name) if member.name in context.decisions.replacing else None
-    return mark is not None and mark.action is not Action.REPLACE
+    record = (
+        context.disruption_records.get(member.name)
+        if member.name in context.decisions.replacing
+        else None
+    )
+    return record is not None and record.action is not Action.REPLACE
 
 
 def _create(

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import key_of
+from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.lifecycle import backend_health
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
 from controller.core.model.availability import Answer, serves
@@ -35,7 +35,8 @@ def member_serves(pool: Pool, member: Member, now: datetime) -> Answer:
 
 def with_serving(context: PlanningContext) -> PlanningContext:
     """Return the context with answers that take extensions, drains and restarts into account."""
-    health, out = _as_confirmed(context, _health(context)), marks.out_of_service(context.observed)
+    health = _as_confirmed(context, _health(context))
+    out = disruption_records.out_of_service(context.observed)
     if unreached := backend_health.unreached(context):
         context = replace(context, unreached=unreached)
     # Voters and VMs with data matter without traffic too.
@@ -74,8 +75,12 @@ def _as_confirmed(context: PlanningContext, health: Mapping[str, Answer]) -> Map
 
 def _being_changed(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
     """Yield the VMs that may not serve although they seem to. Only replacements and rollouts take that into account."""
-    for one in context.by_phase.active if context.fleet.update.is_given or context.marks else ():
-        if health[one.name] is Answer.YES and marks.hides_health(one.instance):
+    for one in (
+        context.by_phase.active
+        if context.fleet.update.is_given or context.disruption_records
+        else ()
+    ):
+        if health[one.name] is Answer.YES and disruption_records.hides_health(one.instance):
             yield one.name
 
 
@@ -84,13 +89,13 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
 
     So do VMs that are being put back, or it would choose them again at once. No other VM is drained in their place meanwhile.
     """
-    marks = context.marks if context.fleet.drain else {}
+    records = context.disruption_records if context.fleet.drain else {}
     chosen = {
         name
-        for name, mark in marks.items()
-        if mark.reason is Reason.SCALE_IN and context.blockers.may_delete(name)
+        for name, record in records.items()
+        if record.reason is Reason.SCALE_IN and context.blockers.may_delete(name)
     }
-    ending = {name for name, mark in marks.items() if mark.reason is Reason.DRAIN_ENDED}
+    ending = {name for name, record in records.items() if record.reason is Reason.DRAIN_ENDED}
     return chosen | ending if ending and (context.surplus() or context.by_phase.outside) else chosen
 
 

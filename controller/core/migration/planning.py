@@ -143,7 +143,7 @@ def _left_behind(fleet: Fleet, record: Record | None) -> Iterator[str]:
 
 def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the new VMs that serve, and that no other work is about to take out of service."""
-    busy = {one.name for one in draft.deleted} | context.marks.keys()
+    busy = {one.name for one in draft.deleted} | context.disruption_records.keys()
     busy |= {one.instance for one in draft.steps if isinstance(one, Operate | Traffic)}
     busy.update(unproven_for_migration(context))
     return sum(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import tags
 from controller.core.rollout.progress import State, read_progress
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def may_surge(fleet: Fleet, observed: Observed) -> bool:
     """Whether VMs may be created beside those that they replace, so that ports matter although none is missing."""
-    if marks.read_marks(observed):
+    if disruption_records.read_records(observed):
         return True
     if not fleet.update.rolling:
         return False

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context.planning_context import count_active
-from controller.core.disruption.marks import read_marks
+from controller.core.disruption.disruption_records import read_records
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import nat_ports
 from controller.core.protection.limits import is_observe_only
@@ -62,7 +62,7 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
     active = count_active(fleet, observed, now)
     needs = [needs_of(pool) for pool in fleet.pools if active[pool.name] < pool.replicas]
     # The VM of a slot is deleted before its successor is created.
-    if fleet.identity and (read_marks(observed) or nat_ports.may_surge(fleet, observed)):
+    if fleet.identity and (read_records(observed) or nat_ports.may_surge(fleet, observed)):
         needs = [needs_of(pool) for pool in fleet.pools]
     subnets = dict.fromkeys(subnet for one in needs for subnet in one.subnets)
     for pool in fleet.pools:

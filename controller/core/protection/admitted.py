@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption.marks import key_of
+from controller.core.disruption.disruption_records import key_of
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.stateful.names import slot_key
@@ -69,7 +69,10 @@ def is_joining(context: PlanningContext, member: Member) -> bool:
     created = member.instance.created_at
     deadline = timedelta(minutes=context.fleet.update.progress_deadline_minutes)
     is_young = created is not None and context.now < created + deadline
-    is_leaving = member.name in context.marks and not context.marks[member.name].waits
+    is_leaving = (
+        member.name in context.disruption_records
+        and not context.disruption_records[member.name].waits
+    )
     return is_young and is_asked(member) and not is_leaving and not counts(context, member)
 
 

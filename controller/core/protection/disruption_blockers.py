@@ -68,23 +68,23 @@ def _data_disks(context: PlanningContext, member: Member) -> Blocked | None:
 
 def switched_off(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why a VM is left alone because it is off, or because a person has drained it. Its disks may still be needed."""
-    mark = context.marks.get(member.name)
-    if mark and mark.is_by_person:
-        verb = "drained" if mark.action is Action.DRAIN else "stopped"
+    record = context.disruption_records.get(member.name)
+    if record and record.is_by_person:
+        verb = "drained" if record.action is Action.DRAIN else "stopped"
         return Blocked(Prevented.SWITCHED_OFF, f"a person has {verb} it", member.name)
     is_running = member.instance.power_state is PowerState.RUNNING
     if is_running or classify(member.instance, context.now) is not Phase.STOPPED:
         return None
     # A redeployment stops the VM for a moment.
-    if mark and mark.is_in_progress(member.instance, context.now):
+    if record and record.is_in_progress(member.instance, context.now):
         return None
     return Blocked(Prevented.SWITCHED_OFF, f"it is {member.instance.power_state}", member.name)
 
 
 def is_off_on_purpose(context: PlanningContext, member: Member) -> bool:
     """Whether certainly a person has taken a VM out of service. A VM that is only stopped may have shut itself down."""
-    mark = context.marks.get(member.name)
-    if mark and mark.is_by_person:
-        return not mark.waits
+    record = context.disruption_records.get(member.name)
+    if record and record.is_by_person:
+        return not record.waits
     is_deallocated = member.instance.power_state is PowerState.DEALLOCATED
     return is_deallocated and classify(member.instance, context.now) is Phase.STOPPED

@@ -14,7 +14,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import as_requested, with_counts
-from controller.core.disruption.marks import marks_by_name
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify
 from controller.core.model.fleet_intent import desired_vms, is_deletion_requested
 from controller.core.model.observed import Removal
@@ -193,9 +193,11 @@ def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
 
 def _count_replaced(observed: Observed, now: datetime) -> int:
     """Count the VMs that are being replaced."""
-    marks = marks_by_name(observed)
+    records = records_by_name(observed)
     replaced = {
-        name for name, mark in marks.items() if not mark.waits and mark.reason in REPLACEMENTS
+        name
+        for name, record in records.items()
+        if not record.waits and record.reason in REPLACEMENTS
     }
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
     return sum(

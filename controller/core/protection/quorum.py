@@ -93,13 +93,13 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
 
 
 def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, Answer]:
-    marks = context.marks
+    records = context.disruption_records
     return {
         one.name: context.health[one.name]
         for one in voters
-        if one.name in marks and marks[one.name].has_no_traffic
+        if one.name in records and records[one.name].has_no_traffic
         if context.serving[one.name] is Answer.NO and context.health[one.name] is not Answer.NO
-        if not marks[one.name].is_in_progress(one.instance, context.now)
+        if not records[one.name].is_in_progress(one.instance, context.now)
     }
 
 

@@ -59,7 +59,7 @@ def _usual_seconds(context: PlanningContext, draft: PlanDraft) -> int:
 
 
 def _is_acting(draft: PlanDraft) -> bool:
-    has_changes = bool(draft.steps) or draft.leaving is not None
+    has_changes = bool(draft.steps) or draft.disruption_tag is not None
     is_disrupting = any(
         disruption.stage not in {Stage.PENDING, Stage.RESTING} for disruption in draft.disruptions
     )

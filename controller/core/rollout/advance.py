@@ -169,11 +169,11 @@ def _after_refusals(context: PlanningContext, pool: Pool, progress: Progress) ->
 
 def refused_update(context: PlanningContext, pool: Pool) -> FailedRequest | None:
     """Return the refusal of a change in place that is in progress; None if there is none."""
-    for name, mark in context.marks.items():
+    for name, record in context.disruption_records.items():
         failure = memory_updates.failure_of(context.memory, name, Action.UPDATE)
-        if failure is None or mark.acted_at is None or context.pools.get(name) is not pool:
+        if failure is None or record.acted_at is None or context.pools.get(name) is not pool:
             continue
-        is_latest = failure.at > mark.acted_at - timedelta(minutes=1)
+        is_latest = failure.at > record.acted_at - timedelta(minutes=1)
         if is_latest and failure.is_refusal and not failure.is_forbidden:
             return failure
     return None

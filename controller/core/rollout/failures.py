@@ -79,9 +79,9 @@ def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping
 
 def is_excused(context: PlanningContext, member: Member) -> bool:
     """Whether it says nothing about the template that a VM does not serve."""
-    found, mark = member.instance, context.marks.get(member.name)
+    found, record = member.instance, context.disruption_records.get(member.name)
     is_restarted = (
-        mark and mark.action is not Action.UPDATE and mark.is_in_progress(found, context.now)
+        record and record.action is not Action.UPDATE and record.is_in_progress(found, context.now)
     )
     is_unseen = depends_on_unknown_power(found)
     is_off = is_being_stopped(found) or disruption_blockers.is_off_on_purpose(context, member)
@@ -96,8 +96,8 @@ def _fails_at(context: PlanningContext, member: Member) -> datetime:
     after_outage = (
         outage.last_seen(context, member, f"pool {context.pools[member.name].name}") or started
     ) + grace
-    mark = context.marks.get(member.name)
-    if mark is not None and mark.reason is Reason.FAILED:
+    record = context.disruption_records.get(member.name)
+    if record is not None and record.reason is Reason.FAILED:
         return context.now
     return max(started + deadline, context.since(member) + grace, after_outage)
 
@@ -141,7 +141,7 @@ def _gets_no_successor(
     if len(failed) != 1 or len(members.updated(context, pool, progress)) != 1:
         return False
     long_ago = context.now - _SUCCESSOR_DEADLINES * progress_deadline(context.fleet)
-    return failed[0].name in context.marks and context.since(failed[0]) <= long_ago
+    return failed[0].name in context.disruption_records and context.since(failed[0]) <= long_ago
 
 
 def _is_refused(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import tags_digest
-from controller.core.disruption.marks import is_busy
+from controller.core.disruption.disruption_records import is_busy
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Install, Operate, Tag
 from controller.core.protection import suspension

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
@@ -152,7 +152,9 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
 
 def is_healthy(context: PlanningContext, member: Member) -> bool:
     """Whether a VM shows that its template works. While Azure hides its health, it does not."""
-    return context.health[member.name] is Answer.YES and not marks.hides_health(member.instance)
+    return context.health[member.name] is Answer.YES and not disruption_records.hides_health(
+        member.instance
+    )
 
 
 def is_new(member: Member, progress: Progress) -> bool:

@@ -351,7 +351,7 @@ def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
         draft.steps
         or context.by_phase.creating
         or context.by_phase.deleting
-        or draft.leaving is not None
+        or draft.disruption_tag is not None
     )
 
 

@@ -141,7 +141,7 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
     ):
         return False
     has_begun = versions.CHANGING in (member.fingerprint or "")
-    is_awaited = member.instance.tags.get(REPLACES) in context.marks or (
+    is_awaited = member.instance.tags.get(REPLACES) in context.disruption_records or (
         members.may_have_broken_template(member, context.now)
         and _has_replacements(context, pool, progress)
     )

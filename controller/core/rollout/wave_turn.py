@@ -96,11 +96,13 @@ def decide(context: PlanningContext, progress: Mapping[str, Progress]) -> Turn:
 
 def _begun_before(context: PlanningContext) -> int:
     """Return the last edit whose rollout began before waves were configured. It continues."""
-    has_marks = any(one.reason is Reason.DRIFTED for one in context.marks.values())
+    has_disruptions = any(
+        one.reason is Reason.DRIFTED for one in context.disruption_records.values()
+    )
     begun = (
         one.edit
         for one in read_progress(context.observed).values()
-        if one.state is not State.ROLLING or one.step or one.serving_since or has_marks
+        if one.state is not State.ROLLING or one.step or one.serving_since or has_disruptions
     )
     return max(begun, default=0)
 

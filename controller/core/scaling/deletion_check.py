@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup import fleet_deletion
-from controller.core.disruption.marks import key_of
+from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model import serials
 from controller.core.model.availability import FAILED_OR_EVICTED, Answer, Phase, classify, serves

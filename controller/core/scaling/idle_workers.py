@@ -17,7 +17,7 @@ from controller.core.model.availability import Answer, is_off
 from controller.core.model.metric_samples import MAX_AHEAD
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection.deletion_blockers import DeletionBlocker
-from controller.core.warm_pool import record
+from controller.core.warm_pool import record as warm_pool
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.hooks import HookCall
     from controller.core.model.metric_samples import MemberValue
     from controller.core.model.observed import Member
@@ -39,12 +39,12 @@ class OnlyIdle:
 
     def blocker(self, member: Member) -> DeletionBlocker | None:
         """Why a VM is not chosen; None if it may be."""
-        context, mark = self.context, self.context.marks.get(member.name)
-        is_closed = mark is not None and mark.reason is Reason.SCALE_IN and mark.drained_at
+        context, record = self.context, self.context.disruption_records.get(member.name)
+        is_closed = record is not None and record.reason is Reason.SCALE_IN and record.drained_at
         if is_closed or is_off(member.instance, context.now):
             return None
         # Where no other VM could go instead, a busy one is closed at once: it might get one job after the other.
-        is_named = record.is_named(context.fleet, member)
+        is_named = warm_pool.is_named(context.fleet, member)
         is_certain = is_named or not context.pools[member.name].replicas
         if is_certain and _current(context, member):
             return None
@@ -64,7 +64,7 @@ def scale_in_rule(context: PlanningContext) -> OnlyIdle | None:
 def after_drain(
     context: PlanningContext,
     member: Member,
-    mark: Mark,
+    record: DisruptionRecord,
     calls: Iterable[HookCall],
     *,
     was_down: bool,
@@ -73,17 +73,17 @@ def after_drain(
 
     ``was_down``: it did not serve before its drain.
     """
-    started = mark.drained_at or context.now
+    started = record.drained_at or context.now
     answers = (hook_answers.last_answer(context.memory, call) for call in calls)
     closed_at = max((started, *(one.done_since for one in answers if one and one.done_since)))
     found = _objection(context, member, closed_at)
     if found is None:
         return None
-    if _is_broken(context, member, mark, found, was_down=was_down):
+    if _is_broken(context, member, record, found, was_down=was_down):
         return None
     if member.instance.power_state in {PowerState.STOPPING, PowerState.DEALLOCATING}:
         return Blocked(Prevented.DRAINING, "it is being switched off")
-    if _is_late(context, mark, found):
+    if _is_late(context, record, found):
         overdue = f"the drain is overdue: {found.detail}"
         return Blocked(Prevented.DRAIN_STUCK, overdue)
     words = f"it is closed for new work; {found.detail}"
@@ -93,26 +93,31 @@ def after_drain(
     return Blocked(Prevented.DRAINING, words)
 
 
-def _is_late(context: PlanningContext, mark: Mark, found: DeletionBlocker) -> bool:
+def _is_late(context: PlanningContext, record: DisruptionRecord, found: DeletionBlocker) -> bool:
     """Whether the drain has timed out, and the end of the wait is unknown."""
     minutes = context.fleet.drain.timeout_minutes if context.fleet.drain else 0
-    deadline = (mark.drained_at or context.now) + timedelta(minutes=minutes)
+    deadline = (record.drained_at or context.now) + timedelta(minutes=minutes)
     return found.until is None and context.now >= deadline
 
 
 def _is_broken(
-    context: PlanningContext, member: Member, mark: Mark, found: DeletionBlocker, *, was_down: bool
+    context: PlanningContext,
+    member: Member,
+    record: DisruptionRecord,
+    found: DeletionBlocker,
+    *,
+    was_down: bool,
 ) -> bool:
     """Whether the work on an unhealthy VM amounts to a repair, which does not wait for a value that may never come."""
-    if mark.reason is Reason.SCALE_IN or context.health[member.name] is not Answer.NO:
+    if record.reason is Reason.SCALE_IN or context.health[member.name] is not Answer.NO:
         return False
-    if mark.reason is not Reason.ASKED:
+    if record.reason is not Reason.ASKED:
         # A job can make the probe fail, so a VM that is known to have one is kept.
         return was_down and found.reason is Prevented.IDLE_UNKNOWN and found.until is None
     # If it has failed since it was closed, a hook may be the cause. So a metric that works must have lost it, too.
     series = context.observed.jobs
     is_lost = series is not None and not series.problem and member.name not in series.members
-    return was_down or (is_lost and _is_late(context, mark, found))
+    return was_down or (is_lost and _is_late(context, record, found))
 
 
 def _current(context: PlanningContext, member: Member) -> MemberValue | None:

@@ -336,7 +336,11 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         now=context.now,
         unanswered=_requested_before(context),
         ranks=current.ranks,
-        drained={name for name, mark in context.marks.items() if mark.reason is Reason.SCALE_IN},
+        drained={
+            name
+            for name, record in context.disruption_records.items()
+            if record.reason is Reason.SCALE_IN
+        },
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
     # New VMs of other pools are placed as if those that wait for them were already deleted.

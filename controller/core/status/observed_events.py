@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphan_deletion import marked_since
 from controller.core.disruption import disruption_notes
-from controller.core.disruption.marks import marks_by_name
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import Phase, classify
 from controller.core.model.disruptions import Stage
@@ -109,18 +109,18 @@ def disruption_events(
     """One event for each VM whose turn has come since the plan ``before``, and one when its drain begins."""
     if not plan.disruptions:
         return
-    marks = marks_by_name(observed)
+    records = records_by_name(observed)
     earlier = {one.instance: one for one in before.disruptions} if before else {}
     for one in plan.disruptions:
-        mark, last = marks.get(one.instance), earlier.get(one.instance)
+        record, last = records.get(one.instance), earlier.get(one.instance)
         had_begun = (last and last.stage not in _NOT_BEGUN and last.action is one.action) or (
-            mark and not mark.waits and mark.action is one.action
+            record and not record.waits and record.action is one.action
         )
         what = disruption_notes.done_to(one)
         if not had_begun and one.stage not in {*_NOT_BEGUN, Stage.RESTORING}:
             words = f"to be {what}; {one.reason}: {one.why}"
             yield Event(plan.fleet, one.instance, EventReason.MARKED, words, at=at)
-        was_draining = (last and last.stage is Stage.DRAINING) or (mark and mark.drained_at)
+        was_draining = (last and last.stage is Stage.DRAINING) or (record and record.drained_at)
         if one.stage is Stage.DRAINING and not was_draining:
             words = "on request" if what == "drained" else f"before it is {what}"
             words = f"taken out of service {words}"

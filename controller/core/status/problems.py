@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import marks_by_name
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase, classify
 from controller.core.protection.limits import is_observe_only
@@ -51,14 +51,14 @@ def with_problems(
         return status
     earliest = {(name, phase): at for name, phase, at in sorted(first_seen, reverse=True)}
     # The scale set's tag says since when a VM has not served, but not in which state.
-    marks = marks_by_name(observed)
+    records = records_by_name(observed)
     is_ready = any(
         one.type == "Ready" and one.status is ConditionStatus.TRUE for one in status.conditions
     )
     problems = []
     for member, phase in found:
-        mark = marks.get(member.name)
-        on_request = phase is Phase.STOPPED and mark is not None and mark.is_by_person
+        record = records.get(member.name)
+        on_request = phase is Phase.STOPPED and record is not None and record.is_by_person
         problem = _problem(member, phase, earliest.get((member.name, phase)), now, on_request)
         remedy = remedy_of(fleet, plan, member, now, on_request=on_request)
         # An evicted or failed VM that is kept does no harm if another one has taken its place.

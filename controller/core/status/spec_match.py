@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
-from controller.core.disruption.marks import out_of_service
+from controller.core.disruption.disruption_records import out_of_service
 from controller.core.lifecycle.extensions import template_extensions
 from controller.core.lifecycle.serving import member_serves
 from controller.core.model.availability import (
@@ -278,7 +278,7 @@ def _is_moving(plan: Plan) -> bool:
         if not (isinstance(one, Install) and one.instance in plan.warming)
     )
     in_progress = plan.creating or plan.deleting or plan.installing or plan.scale_set_deleting
-    # A plan that only drops the marks of finished work changes no VM.
+    # A plan that only drops the disruption records of finished work changes no VM.
     return bool(
         steps or in_progress or plan.is_migrating or (plan.leaving is not None and plan.disruptions)
     )

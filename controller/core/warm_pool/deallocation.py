@@ -11,7 +11,7 @@ from controller.core.model import tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
-from controller.core.warm_pool import record
+from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -32,11 +32,11 @@ class OnlyDeallocated:
     def of(cls, context: PlanningContext) -> OnlyDeallocated:
         """Return the rule before any VM is chosen."""
         observed = context.observed
-        return cls(context, record.capacity(context.fleet, observed) - len(observed.warm))
+        return cls(context, warm_pool.capacity(context.fleet, observed) - len(observed.warm))
 
     def blocker(self, member: Member) -> DeletionBlocker | None:
         """Why a VM is not chosen; None if it may be."""
-        if record.is_named(self.context.fleet, member):
+        if warm_pool.is_named(self.context.fleet, member):
             return None
         if member.adopted or tags.SERIAL not in member.instance.tags:
             words = "a scale-in deallocates only VMs that Evenkeel has created"
@@ -48,7 +48,7 @@ class OnlyDeallocated:
 
     def without(self, member: Member) -> OnlyDeallocated:
         """Return the rule after a VM was chosen."""
-        is_deleted = record.is_named(self.context.fleet, member)
+        is_deleted = warm_pool.is_named(self.context.fleet, member)
         return self if is_deleted else replace(self, room=self.room - 1)
 
 
@@ -58,8 +58,8 @@ def scale_in_rule(context: PlanningContext) -> OnlyDeallocated | None:
 
 
 def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None:
-    mark = context.marks.get(member.name)
-    if mark and (mark.is_by_person or mark.stays_drained):
+    record = context.disruption_records.get(member.name)
+    if record and (record.is_by_person or record.stays_drained):
         words = "a person has taken it out of service, and a scale-out would put it back"
         return DeletionBlocker(Prevented.SWITCHED_OFF, words)
     failure = failure_of(context.memory, member.name, Action.DEALLOCATE)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
@@ -33,7 +33,7 @@ class WarmPoolDraft:
         entries: The entries after this plan, by serial number.
         members: Their VMs, as far as they exist, by serial number.
         joining: Names of VMs that a scale-out has taken.
-        new_marks: Marks of VMs that become members.
+        new_disruption_records: Records of VMs that become members.
         broken: Names of new VMs that have not served in time.
     """
 
@@ -42,7 +42,7 @@ class WarmPoolDraft:
     entries: dict[int, WarmEntry]
     members: dict[int, Member]
     joining: set[str] = field(default_factory=set)
-    new_marks: list[marks.Mark] = field(default_factory=list)
+    new_disruption_records: list[disruption_records.DisruptionRecord] = field(default_factory=list)
     broken: set[str] = field(default_factory=set)
 
     def entry(self, member: Member) -> WarmEntry:
@@ -97,8 +97,10 @@ class WarmPoolDraft:
         """Make a VM an ordinary member. If its pool has enough, the next scale-in deletes or deallocates one."""
         del self.members[number_of(member)]
         if self.entries.pop(number_of(member)).was_drained:
-            self.new_marks.append(
-                marks.Mark(marks.key_of(member), Reason.DRAIN_ENDED, restoring=True)
+            self.new_disruption_records.append(
+                disruption_records.DisruptionRecord(
+                    disruption_records.key_of(member), Reason.DRAIN_ENDED, restoring=True
+                )
             )
         self.draft.warming.append(member.name)
 
@@ -118,14 +120,17 @@ class WarmPoolDraft:
             for serial, one in self.members.items()
             if self.entries[serial].stage is not WarmStage.WARM and one.name not in self.broken
         )
-        if self.new_marks:
+        if self.new_disruption_records:
             before = (
                 tag_values.read(context.observed, tags.LEAVING)
-                if draft.leaving is None
-                else draft.leaving
+                if draft.disruption_tag is None
+                else draft.disruption_tag
             )
-            found = {one.key: one for one in (*marks.parse_marks(before), *self.new_marks)}
-            draft.leaving = marks.format_marks(found.values())
+            found = {
+                one.key: one
+                for one in (*disruption_records.parse_records(before), *self.new_disruption_records)
+            }
+            draft.disruption_tag = disruption_records.format_records(found.values())
 
 
 def number_of(member: Member) -> int:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import free_tags
 from controller.core.autoscale.replicas import parse_counts
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import member_name, serial_of
 from controller.core.rollout.progress import key_of_pool
@@ -119,11 +119,11 @@ def is_named(fleet: Fleet, member: Member) -> bool:
 def is_deallocated(member: Member) -> bool:
     """Whether a VM has no host, and Azure is not changing that."""
     found = member.instance
-    return found.power_state is PowerState.DEALLOCATED and not marks.is_busy(found)
+    return found.power_state is PowerState.DEALLOCATED and not disruption_records.is_busy(found)
 
 
 def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
-    """If the tag is lost, take the newest deallocated VMs as the warm pool, unless a hold or a mark shows a person's intent."""
+    """If the tag is lost, take the newest deallocated VMs as the warm pool, unless a hold or a disruption record shows a person's intent."""
     is_lost = (
         observed.exists and observed.serials is None and not tag_values.read(observed, tags.WARM)
     )
@@ -143,7 +143,7 @@ def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
 
 def _probably_kept(observed: Observed) -> Iterator[str]:
     """The count may need them all by now. As members, they would never be started, or be deleted as evicted."""
-    marked = marks.marks_by_name(observed)
+    marked = disruption_records.records_by_name(observed)
     for one in observed.managed:
         is_off = one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
         is_deleting = one.instance.provisioning_state is ProvisioningState.DELETING
@@ -153,7 +153,7 @@ def _probably_kept(observed: Observed) -> Iterator[str]:
 
 def _probably_warm(pool: Pool, observed: Observed, count: int) -> list[str]:
     """A VM that a person has deallocated looks the same, so take none that the count needs, or that would be deleted as outdated."""
-    marked, rules = marks.marks_by_name(observed), pool.autoscale
+    marked, rules = disruption_records.records_by_name(observed), pool.autoscale
     own = [
         one
         for one in observed.managed

@@ -103,16 +103,16 @@ def _keep_disks(warm_draft: WarmPoolDraft, chosen: Collection[str]) -> None:
 
 def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     """Whether a VM is as good as a new one, and no person wants it deleted."""
-    mark = context.marks.get(member.name)
+    record = context.disruption_records.get(member.name)
     if member.adopted or tags.SERIAL not in member.instance.tags:
         return False
-    if mark is not None and (mark.reason is not Reason.SCALE_IN or mark.stays_drained):
+    if record is not None and (record.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
     # A drain hook may have made its probe fail.
     was_well = (
-        mark is not None
-        and mark.drained_at is not None
-        and context.since(member) >= mark.drained_at - _ROUNDING
+        record is not None
+        and record.drained_at is not None
+        and context.since(member) >= record.drained_at - _ROUNDING
     )
     return (
         (context.health[member.name] is Answer.YES or was_well)

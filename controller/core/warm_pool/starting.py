@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import unavailable_offerings
 from controller.core.model.availability import LEAVING, Answer, classify
 from controller.core.model.reasons import Prevented
@@ -143,7 +143,7 @@ def _is_available(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool
     is_running = member.instance.power_state is PowerState.RUNNING
     # A new VM would stay for good beside one that keeps its disks, so the end of its deallocation is awaited.
     is_awaited = warm_draft.entry(member).is_kept and member.instance.power_state in _GOING_OFF
-    is_free = is_running and not marks.is_busy(member.instance)
+    is_free = is_running and not disruption_records.is_busy(member.instance)
     return stage is WarmStage.STARTING or is_awaited or is_free
 
 

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.lifecycle import extensions
 from controller.core.lifecycle.serving import member_serves
 from controller.core.model.availability import LEAVING, Answer, classify
@@ -124,7 +124,7 @@ def _may_delete(warm_draft: WarmPoolDraft, member: Member) -> bool:
 def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
     """Wait for a start or deallocation, repeat a deallocation that was not sent, or release a VM that is on."""
     context, entry, found = warm_draft.context, warm_draft.entry(member), member.instance
-    is_changing = marks.is_busy(found) or found.power_state in {
+    is_changing = disruption_records.is_busy(found) or found.power_state in {
         PowerState.STARTING,
         PowerState.DEALLOCATING,
     }
@@ -179,9 +179,11 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
     elif context.fleet.drain is not None:
-        # It gets connections by now. With this mark, the scale-in drains it before any VM that serves.
+        # It gets connections by now. With this disruption record, the scale-in drains it before any VM that serves.
         warm_draft.release(member)
-        mark = marks.Mark(marks.key_of(member), Reason.SCALE_IN)
-        warm_draft.new_marks.append(mark.draining(context.now))
+        record = disruption_records.DisruptionRecord(
+            disruption_records.key_of(member), Reason.SCALE_IN
+        )
+        warm_draft.new_disruption_records.append(record.draining(context.now))
     elif context.observed.locks is not None:
         warm_draft.deallocate(member, "it is set up, and waits for a scale-out", was_drained=False)

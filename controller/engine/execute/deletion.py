@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup import owned_by_deleted
 from controller.core.context.pending_deletions import note_unanswered_deletes
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.model import tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.serials import serial_of
@@ -252,7 +252,7 @@ def _confirm(
     work: ExecutionContext, fresh: Observed, names: Sequence[str]
 ) -> deletion_check.ConfirmedVictims:
     """Check which VMs may still be deleted. Those whose replacement was withdrawn meanwhile stay."""
-    withdrawn = marks.withdrawn(work.plan, fresh)
+    withdrawn = disruption_records.withdrawn(work.plan, fresh)
     left = [name for name in names if name not in withdrawn]
     verdict = deletion_check.confirm_victims(work.fleet, work.plan, fresh, left, work.clock.now)
     why = dict.fromkeys(

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_requests, memory_updates
-from controller.core.disruption import marks
+from controller.core.disruption import disruption_records
 from controller.core.guard import migration
 from controller.core.guard.proposal import Proposal
 from controller.core.migration.old_vm import failure_kind, failure_subject
@@ -52,7 +52,7 @@ _REFUSALS = (Forbidden, Locked, Rejected)
 async def update_in_place(
     work: ExecutionContext, progress: Progress
 ) -> tuple[ExecutionContext, Progress]:
-    """Send the next request of each change in place. The returned plan has marks that count the accepted ones."""
+    """Send the next request of each change in place. The returned plan has disruption records that count the accepted ones."""
     counted: set[str] = set()
     for step in (one for one in work.plan.operations if one.action is Action.UPDATE):
         progress = await _send(work, progress, step)
@@ -65,7 +65,7 @@ async def update_in_place(
         if work.plan.leaving is not None
         else tag_values.read(work.observed, LEAVING)
     )
-    leaving = marks.with_progress(
+    leaving = disruption_records.with_progress(
         before, (one for one in work.observed.owned if one.name in counted)
     )
     return replace(work, plan=replace(work.plan, leaving=leaving)), progress
@@ -85,7 +85,7 @@ async def operate_members(
     written = tag_values.joined(progress.scale_set.tags, LEAVING) if progress.scale_set else None
     is_recorded = work.plan.leaving in {None, written} and has_counts(work, progress)
     was_stopped = progress.stopped
-    # Otherwise a time that the mark has later was written by another process, which has sent the request.
+    # Otherwise a time that the disruption record has later was written by another process, which has sent the request.
     may_have_arrived = any(
         one.instance is None and isinstance(one.error, OutcomeUnknown) for one in progress.outcomes
     )

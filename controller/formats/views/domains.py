@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import out_of_service
+from controller.core.disruption.disruption_records import out_of_service
 from controller.core.model.availability import (
     Phase,
     classify,

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_notes
-from controller.core.disruption.marks import out_of_service
+from controller.core.disruption.disruption_records import out_of_service
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import LEAVING, Phase, classify, depends_on_unknown_power
 from controller.core.model.disruptions import Stage

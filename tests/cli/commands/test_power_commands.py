@@ -111,7 +111,7 @@ def test_floor_is_checked_on_retry(shell: Shell) -> None:
     assert fleet.work() == [("web-000002", "Stop", "InProgress")]
 
 
-def test_refused_request_leaves_no_mark(shell: Shell) -> None:
+def test_refused_request_leaves_no_record(shell: Shell) -> None:
     """If the role lacks a right, the error names it and the remedy, and the VM counts as serving again."""
     fleet = RunningFleet.create(shell)
     fleet.use("{failures: [{call: operate, error: forbidden}]}")
@@ -122,7 +122,7 @@ def test_refused_request_leaves_no_mark(shell: Shell) -> None:
     assert (fleet.status()["available"], fleet.work()) == (3, [])
 
 
-def test_lost_answer_keeps_the_mark(shell: Shell) -> None:
+def test_lost_answer_keeps_the_record(shell: Shell) -> None:
     """If a request may have arrived, the VM counts as out of service."""
     fleet = RunningFleet.create(shell)
     fleet.use("{failures: [{call: operate, error: outcomeUnknown}]}")
@@ -130,7 +130,7 @@ def test_lost_answer_keeps_the_mark(shell: Shell) -> None:
     assert fleet.work() == [("web-000001", "Restart", "InProgress")]
 
 
-def test_only_start_needs_no_mark(shell: Shell) -> None:
+def test_only_start_needs_no_record(shell: Shell) -> None:
     """While the scale set cannot be written, a VM can be started, and none is stopped."""
     fleet = RunningFleet.create(shell)
     shell.run("stop", "web/web-000001")

@@ -106,7 +106,7 @@ def test_request_waits_for_a_deletion(shell: Shell) -> None:
 
 
 def test_requests_must_fit_the_tag(shell: Shell) -> None:
-    """If the tags of the spec leave the marks one tag, more requests than it has room for are refused as a whole."""
+    """If the tags of the spec leave the disruption records one tag, more requests than it has room for are refused as a whole."""
     path = shell.spec(replicas=60)
     tags = ", ".join(f"t{number}: x" for number in range(36))
     shell.write(path, (shell.folder / path).read_text(encoding="utf-8") + f"  tags: {{{tags}}}\n")

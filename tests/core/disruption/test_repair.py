@@ -32,13 +32,13 @@ def fleet_of(replicas: int, **over: object) -> Fleet:
 
 
 def plan_after(
-    minutes: int, members: Sequence[Member], fleet: Fleet | None = None, marks: str = ""
+    minutes: int, members: Sequence[Member], fleet: Fleet | None = None, disruption_tag: str = ""
 ) -> Plan:
     """Plan for VMs whose health has been the same for this time. The guard must accept the plan."""
     fleet = fleet or fleet_of(len(members))
     seen = observed(members)
     assert seen.scale_set is not None
-    set_tags = {**seen.scale_set.tags, tags.LEAVING: marks}
+    set_tags = {**seen.scale_set.tags, tags.LEAVING: disruption_tag}
     seen = replace(seen, scale_set=replace(seen.scale_set, tags=set_tags))
     memory = after_observation(Memory(), seen, NOW - timedelta(minutes=minutes))
     made = plan(fleet, seen, after_observation(memory, seen, NOW), NOW)
@@ -54,14 +54,14 @@ def test_unhealthy_vm_is_replaced() -> None:
     """After ten minutes the VM is marked; then a new one is created and the old one deleted."""
     assert plan_after(9, ONE_FAILING).leaving is None
     assert plan_after(10, ONE_FAILING).leaving == "1u"
-    made = plan_after(11, ONE_FAILING, marks="1u")
+    made = plan_after(11, ONE_FAILING, disruption_tag="1u")
     assert (made.victims, len(made.creates)) == (("web-000001",), 1)
     assert made.deletes[0].inferred
 
 
 def test_recovered_vm_is_kept() -> None:
     """If the VM answers again before it is deleted, it is kept."""
-    made = plan_after(11, NINE, marks="1u")
+    made = plan_after(11, NINE, disruption_tag="1u")
     assert (made.steps, made.leaving) == ((), "")
 
 

@@ -46,8 +46,8 @@ CREATING: dict[str, Any] = {
 }
 
 
-def with_marks(seen: Observed, value: str) -> Observed:
-    """The observation of a scale set whose tag has these marks."""
+def with_records(seen: Observed, value: str) -> Observed:
+    """The observation of a scale set whose tag has these records."""
     assert seen.scale_set is not None
     marked = replace(seen.scale_set, tags={**seen.scale_set.tags, tags.LEAVING: value})
     return replace(seen, scale_set=marked)
@@ -56,9 +56,9 @@ def with_marks(seen: Observed, value: str) -> Observed:
 def plan_with(
     value: str, members: Sequence[Member] = SIX, fleet: Fleet | None = None, **over: Any
 ) -> Plan:
-    """Plan for a fleet of six with these marks. The guard must accept the plan."""
+    """Plan for a fleet of six with these records. The guard must accept the plan."""
     fleet = fleet or a_fleet(pools=(a_pool(6),))
-    seen = with_marks(observed(members, **over), value)
+    seen = with_records(observed(members, **over), value)
     made = plan(fleet, seen, Memory(), NOW)
     assert guard.check(fleet, seen, made, NOW) == ()
     return made
@@ -87,12 +87,12 @@ def test_surplus_vm_is_not_scaled_in() -> None:
     assert [step.reason for step in made.deletes] == [Reason.ASKED]
 
 
-def test_guard_wants_a_mark() -> None:
-    """L3: a seventh VM, and the deletion of one for replacement, need the mark in the tag."""
+def test_guard_wants_a_record() -> None:
+    """L3: a seventh VM, and the deletion of one for replacement, need the record in the tag."""
     fleet = a_fleet(pools=(a_pool(6),))
-    seen = with_marks(observed(SIX), "3a")
+    seen = with_records(observed(SIX), "3a")
     made = plan(fleet, seen, Memory(), NOW)
-    unmarked = with_marks(observed(SIX), "3A")
+    unmarked = with_records(observed(SIX), "3A")
     assert "the fleet would have 7 VMs; the spec wants 6" in guard.check(fleet, unmarked, made, NOW)
     deletion = Delete(Reason.ASKED, (Victim("web-000003", "test"),), inferred=False)
     deleting = replace(made, steps=(deletion,))
@@ -101,7 +101,7 @@ def test_guard_wants_a_mark() -> None:
 
 
 def test_tenth_of_a_pool_at_a_time() -> None:
-    """L5: the marks are stored, so all controllers together replace one VM in ten at a time."""
+    """L5: the records are stored, so all controllers together replace one VM in ten at a time."""
     members = members_in({"1": 7, "2": 7, "3": 7})
     every = " ".join(f"{serial}A" for serial in range(1, 22))
     fleet = a_fleet(pools=(a_pool(21),))
@@ -114,7 +114,7 @@ def test_tenth_of_a_pool_at_a_time() -> None:
     assert len(plan_with(every.lower(), members, fleet).creates) == 3
 
 
-def test_marks_end_with_their_vms() -> None:
+def test_records_end_with_their_vms() -> None:
     """When a marked VM no longer exists, the next one is replaced."""
     assert plan_with("3a 4A", (*SIX[:2], *SIX[3:], a_member(7, "2"))).leaving == "4a"
 
@@ -141,7 +141,7 @@ def test_unhealthy_vm_does_not_wait() -> None:
 def test_broken_vm_does_not_stop_replacements() -> None:
     """If an unhealthy VM is not repaired, the others are replaced nevertheless, after the grace period."""
     failing = replace(SIX[0], instance=replace(SIX[0].instance, health=Health.UNHEALTHY))
-    seen = with_marks(observed((failing, *SIX[1:], a_member(7, "2"))), "4a")
+    seen = with_records(observed((failing, *SIX[1:], a_member(7, "2"))), "4a")
     for minutes, victims in ((9, ()), (10, ("web-000004",))):
         memory = after_observation(Memory(), seen, NOW - timedelta(minutes=minutes))
         assert plan(a_fleet(6), seen, memory, NOW).victims == victims

@@ -181,7 +181,7 @@ def test_broken_template_stops_the_rollout() -> None:
 
 
 def test_undone_edit_keeps_old_vms() -> None:
-    """When the edit is undone, the marks of old VMs are removed, and the new VM is replaced."""
+    """When the edit is undone, the disruption records of old VMs are removed, and the new VM is replaced."""
     members = (*SIX[1:], updated(7, "1", health=Health.UNHEALTHY))
     made = plan_with(progress() | {tags.LEAVING: "2d"}, members, rolling(a_pool(6)))
     assert made.victims == ()

@@ -35,7 +35,7 @@ def test_replacements_that_have_begun(unavailable: int | str) -> None:
     web = OneZone(unavailable)
     names = list(web.vms)
     web.ask(*names)
-    web.until(lambda: web.marks, 5)
+    web.until(lambda: web.disruption_records, 5)
     web.edit(replicas=12)
     web.until(lambda: web.sent("delete"), 5)
     (step,), seen = web.plan.deletes, web.last.observed
@@ -59,7 +59,7 @@ def test_pool_in_place_of_another() -> None:
     """A marked VM is not deleted while the limit blocks the pool that is to replace its own."""
     web = PricedFleet(3, **pools(old=3, new=0), update=quick())
     web.edit(**pools(NEW, old=3, new=0))
-    web.until(lambda: web.marks, 5)
+    web.until(lambda: web.disruption_records, 5)
     spec = pools(NEW, old=0, new=3)
     spec["pools"][1]["sizes"] = [LARGE]
     web.edit(**spec)
@@ -93,7 +93,7 @@ def test_pool_that_gets_a_name() -> None:
     """If the pool gets a name together with more replicas, a marked VM still serves until its successor does."""
     web = ShortFleet(update=quick())
     web.edit(NEW)
-    web.until(lambda: web.marks, 5)
+    web.until(lambda: web.disruption_records, 5)
     web.edit(**pools(NEW, main=6))
     web.run(5)
     assert [one.serving for one in web.sent("delete")] == [3]

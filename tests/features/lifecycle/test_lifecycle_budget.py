@@ -42,10 +42,10 @@ def test_surge_vm_is_no_excess() -> None:
 
 
 def test_guard_needs_mark_for_surge() -> None:
-    """L3: a plan that creates a VM above ``replicas`` is executed only if its observation shows the mark."""
+    """L3: a plan that creates a VM above ``replicas`` is executed only if its observation shows the disruption record."""
     web = RunningFleet()
     web.ask(vm(1))
-    web.until(lambda: web.marks)
+    web.until(lambda: web.disruption_records)
     planned, clock = web.preview(), web.region.clock
     unmarked = {name: value for name, value in web.tags.items() if name != LEAVING}
     scale_set = replace(planned.observed.scale_set, tags=unmarked)
@@ -64,7 +64,7 @@ def test_old_vm_goes_first_without_surge() -> None:
     web.converge()
     assert [one.kind for one in web.sent("create", "delete")] == ["delete", "create"] * 3
     for deletion in web.sent("delete"):
-        marked = next(one for one in web.passes if deletion.name in one.marks)
+        marked = next(one for one in web.passes if deletion.name in one.disruption_records)
         assert marked.minute < deletion.minute
     assert web.images == {NEW: 3}
 
@@ -129,10 +129,14 @@ def test_parallel_replacements_end_evenly() -> None:
     replicas = 50 if THOROUGH else 14
     web = RunningFleet(replicas=replicas, update=quick(maxSurge=5, steps=ALL_AT_ONCE))
     web.edit(NEW)
-    web.until(lambda: web.marks)
-    assert sorted(Counter(web.vms[name].zone for name in web.marks).values()) == [1, 2, 2]
+    web.until(lambda: web.disruption_records)
+    assert sorted(Counter(web.vms[name].zone for name in web.disruption_records).values()) == [
+        1,
+        2,
+        2,
+    ]
     web.converge()
-    assert max(len(one.marks) for one in web.passes) == 5
+    assert max(len(one.disruption_records) for one in web.passes) == 5
     assert (skew(web.zones), web.images) == (1, {NEW: replicas})
 
 
@@ -153,7 +157,7 @@ def test_one_domain_drains_at_a_time(placement: dict[str, object]) -> None:
         else:
             del drained[one.name]
         assert len(set(drained.values())) <= 1, web.transcript()
-    assert max(len(one.marks) for one in web.passes) == 6
+    assert max(len(one.disruption_records) for one in web.passes) == 6
     assert web.images == {NEW: 6}
 
 
@@ -178,7 +182,7 @@ def test_voters_change_one_at_a_time() -> None:
     web = RunningFleet(quorum={}, update=quick(maxSurge=3, steps=ALL_AT_ONCE))
     web.edit(NEW)
     web.converge()
-    assert max(len(one.marks) for one in web.passes) == 1
+    assert max(len(one.disruption_records) for one in web.passes) == 1
     assert [one.kind for one in web.sent("create", "delete")] == ["create", "delete"] * 3
 
 
@@ -190,8 +194,8 @@ def test_locked_vm_gets_traffic_back() -> None:
     (locked,) = web.names("drain")
     web.lock(locked)
     web.hooks.scripts["consul"] = HookResult.DONE
-    web.until(lambda: set(web.marks) - {locked})
-    web.until(lambda: locked not in web.marks)
+    web.until(lambda: set(web.disruption_records) - {locked})
+    web.until(lambda: locked not in web.disruption_records)
     assert locked in web.serving
     assert web.kinds(locked) == ["drain", "restore"]
 
@@ -200,8 +204,8 @@ def test_unhealthy_vm_goes_first() -> None:
     """L20: a healthy VM that is marked, but not yet drained, gives its place to an unhealthy one."""
     web = RunningFleet(replicas=6, update=quick(maxSurge=1))
     web.edit(NEW)
-    web.until(lambda: web.marks)
-    (healthy,) = web.marks
+    web.until(lambda: web.disruption_records)
+    (healthy,) = web.disruption_records
     broken = next(name for name in web.vms if name != healthy)
     web.region.make_unhealthy(broken)
     web.until(lambda: web.sent("delete"))
@@ -313,7 +317,7 @@ def test_suspension_marks_no_healthy_vm(process: str) -> None:
     web.edit(NEW, suspend=[{"process": process, "owner": "ops", "reason": "audit", "until": until}])
     web.run(29 - web.minute)
     assert web.requests == []
-    assert not any(one.marks for one in web.passes)
+    assert not any(one.disruption_records for one in web.passes)
     web.converge()
     assert web.images == {NEW: 3}
 

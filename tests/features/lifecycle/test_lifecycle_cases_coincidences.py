@@ -66,8 +66,8 @@ def test_forbidden_redeployment_repeats_no_restart() -> None:
     web.until(lambda: web.sent("restart"))
     forbidden = CallFault(Call.OPERATE, CallFailure.FORBIDDEN, times=99, instance=vm(1))
     for _ in range(45):
-        mark = web.marks.get(vm(1))
-        web.scenario(failures=(forbidden,) if mark and mark.action is Action.REDEPLOY else ())
+        record = web.disruption_records.get(vm(1))
+        web.scenario(failures=(forbidden,) if record and record.action is Action.REDEPLOY else ())
         web.run(1)
     assert (web.kinds(vm(1)), bool(web.stalled)) == (["restart"], True)
 

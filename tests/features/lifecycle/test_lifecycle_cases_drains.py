@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.disruption import marks, power
+from controller.core.disruption import disruption_records, power
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.plan import observe_context
@@ -55,8 +55,8 @@ def record_drain_of_first_vm(web: RunningFleet) -> None:
     """Write what ``evenkeel drain`` writes."""
     seen = web.preview()
     context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
-    found = power.marks_before_request(context, seen.observed.members[0], Action.DRAIN)
-    web.write_tags({**web.tags, tags.LEAVING: marks.format_marks(found)})
+    found = power.records_before_request(context, seen.observed.members[0], Action.DRAIN)
+    web.write_tags({**web.tags, tags.LEAVING: disruption_records.format_records(found)})
 
 
 def test_failed_probe_ends_no_drain() -> None:
@@ -79,7 +79,7 @@ def test_hook_is_cancelled_before_health_returns() -> None:
 
 @pytest.mark.parametrize("hooks", one_in(2, [["consul"], []]))
 def test_late_pass_shortens_no_drain(hooks: list[str]) -> None:
-    """The timeout of a drain runs from when connections are stopped, however long after the mark that is."""
+    """The timeout of a drain runs from when connections are stopped, however long after the disruption record that is."""
     web = RunningFleet({"consul": never_drained}, drain={**HOOK, "hooks": hooks})
     web.edit(replicas=2)
     web.one_pass()
@@ -127,7 +127,7 @@ def test_running_vm_is_not_started() -> None:
     web = RunningFleet(replicas=1, drain={"timeoutMinutes": 10})
     web.ask(vm(1), action=Action.START)
     web.converge(5)
-    assert (web.requests, web.marks) == ([], {})
+    assert (web.requests, web.disruption_records) == ([], {})
 
 
 def test_protected_vm_is_not_reimaged() -> None:
@@ -160,7 +160,7 @@ def test_many_requests_do_not_block_themselves() -> None:
     """A replacement begins although the requests that wait fill most of the tag."""
     web = RunningFleet(replicas=190)
     web.ask(*web.vms)
-    web.until(lambda: web.marks, 2)
+    web.until(lambda: web.disruption_records, 2)
 
 
 @pytest.mark.slow(seconds=0.3)
@@ -207,7 +207,7 @@ def test_scale_in_takes_vm_without_traffic() -> None:
     web.edit(replicas=2)
     web.until(lambda: web.sent("delete"), 10)
     assert web.names("delete") == [vm(2)]
-    assert {name for one in web.passes for name in one.marks} == {vm(2)}
+    assert {name for one in web.passes for name in one.disruption_records} == {vm(2)}
 
 
 def test_failed_voter_is_rolled_back() -> None:
@@ -279,8 +279,10 @@ def record_drain(web: RunningFleet, name: str) -> None:
     context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
     member = next(one for one in seen.observed.members if one.name == name)
     assert not power.refusal(context, member, Action.DRAIN)
-    found = power.marks_before_request(context, member, Action.DRAIN)
-    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, marks.format_marks(found)))
+    found = power.records_before_request(context, member, Action.DRAIN)
+    web.write_tags(
+        tag_values.with_value(web.tags, tags.LEAVING, disruption_records.format_records(found))
+    )
 
 
 def test_recorded_drain_keeps_floor_of_pool() -> None:
@@ -315,7 +317,7 @@ def test_drain_outlasts_removed_tags() -> None:
     for changes in (dict.fromkeys(before), before):
         web.by_hand(vm(1), TagChange(changes))
         web.run(3)
-    assert web.marks[vm(1)].is_by_person
+    assert web.disruption_records[vm(1)].is_by_person
 
 
 def test_no_deletion_while_another_returns() -> None:
@@ -338,7 +340,9 @@ def test_no_drain_while_another_returns() -> None:
     web.ask(vm(2))
     web.until(lambda: web.sent("drain"))
     web.ask(vm(1))
-    web.until(lambda: web.marks.get(vm(1)) and web.marks[vm(1)].drained_at)
+    web.until(
+        lambda: web.disruption_records.get(vm(1)) and web.disruption_records[vm(1)].drained_at
+    )
     web.region.make_unhealthy(vm(5))
     web.until(lambda: web.sent("restore"))
     assert web.names("drain") == [vm(2)]

@@ -191,7 +191,7 @@ def test_request_deletes_nothing_outside_window() -> None:
     web.until(lambda: web.sent("create"))
     web.edit(update=quick(windows={"allow": [{"from": "18:00", "until": "20:00"}]}))
     web.run(5)
-    (other, _) = sorted({vm(1), vm(2), vm(3)} - web.marks.keys())
+    (other, _) = sorted({vm(1), vm(2), vm(3)} - web.disruption_records.keys())
     web.ask(other, action=Action.RESTART)
     web.run(8)
     assert (web.names("restart"), web.sent("delete")) == ([other], [])
@@ -224,7 +224,7 @@ def test_return_to_spot_ends_at_refusal() -> None:
     web.edit(spot={"evictionPolicy": "Delete"})
     web.until(lambda: web.sent("create"))
     web.run(15)
-    assert (len(web.sent("create")), web.marks) == (1, {})
+    assert (len(web.sent("create")), web.disruption_records) == (1, {})
 
 
 def test_large_budget_stalls_no_operation() -> None:
@@ -232,7 +232,7 @@ def test_large_budget_stalls_no_operation() -> None:
     web = RunningFleet(replicas=24, update=quick(maxSurge="100%"))
     web.edit(operations=[RESTART])
     web.one_pass()
-    assert (bool(web.marks), web.stalled) == (True, None)
+    assert (bool(web.disruption_records), web.stalled) == (True, None)
 
 
 def test_only_vm_with_disk_names_remedy() -> None:
@@ -328,7 +328,7 @@ def test_vm_without_probe_ends_operation() -> None:
     web.edit("3.0.0", operations=[{**RESTART, "members": [vm(2)]}])
     web.services = Services(web.hooks, MemoryTemplateStore())
     web.new_process()
-    web.until(lambda: web.sent("restart") and vm(2) not in web.marks, 30)
+    web.until(lambda: web.sent("restart") and vm(2) not in web.disruption_records, 30)
 
 
 def test_vm_being_patched_does_not_count() -> None:

@@ -290,7 +290,7 @@ def test_hold_empties_no_zone() -> None:
     web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 1})
     web.edit(NEW)
     web.until(lambda: web.sent("drain"))
-    web.hold(*web.marks)
+    web.hold(*web.disruption_records)
     web.settle("Done")
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
@@ -306,7 +306,7 @@ def test_waiting_unhealthy_vm_lowers_no_floor() -> None:
     web.region.add(BadTemplate(image=NEW))
     web.edit(NEW)
     web.one_pass()
-    web.region.make_unhealthy(min(web.vms.keys() - web.marks.keys()))
+    web.region.make_unhealthy(min(web.vms.keys() - web.disruption_records.keys()))
     web.run(20)
     assert len(web.serving) == 4
 

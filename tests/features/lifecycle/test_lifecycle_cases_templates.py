@@ -344,7 +344,7 @@ def test_replacement_of_other_process_is_completed() -> None:
     web.services, web.memory = Services(web.hooks, MemoryTemplateStore()), None
     web.edit(template=with_data("B"))
     web.until(lambda: web.sent("create"))
-    (marked,) = web.marks
+    (marked,) = web.disruption_records
     web.services, web.memory = own
     web.converge()
     assert web.names("delete") == [marked]

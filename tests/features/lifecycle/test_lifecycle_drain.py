@@ -105,14 +105,14 @@ def test_dead_vm_does_not_wait() -> None:
 
 @pytest.mark.slow(seconds=0.2)
 def test_traffic_returns_before_mark_ends() -> None:
-    """Story 13: if the spec is reverted while no process runs, a drained VM keeps its mark until it has its traffic back."""
+    """Story 13: if the spec is reverted while no process runs, a drained VM keeps its disruption record until it has its traffic back."""
     web = RunningFleet(BUSY, update=quick(), drain=DRAIN)
     web.edit(NEW)
     web.until(lambda: web.sent("drain"))
     (drained,) = web.names("drain")
     web.new_process()
     web.edit(OLD)
-    web.until(lambda: drained not in web.marks)
+    web.until(lambda: drained not in web.disruption_records)
     assert drained in web.serving
     assert (drained, "Cancel") in {(one.call.member, one.call.phase) for one in web.hooks.called}
     web.converge()
@@ -131,7 +131,7 @@ def test_scale_in_drains_during_rollout() -> None:
     asked = {one.call.member for one in web.hooks.called}
     assert all(web.kinds(name)[-2:] == ["drain", "delete"] for name in web.names("delete"))
     assert set(web.names("delete")) <= asked
-    assert max(len(one.marks) for one in web.passes) >= 4
+    assert max(len(one.disruption_records) for one in web.passes) >= 4
     assert web.images == {NEW: 6}
 
 
@@ -143,7 +143,7 @@ def test_returning_demand_keeps_vms() -> None:
     web.run(3)
     web.edit(replicas=12)
     web.converge(5)
-    assert (len(web.serving), web.sent("create", "delete"), web.marks) == (12, [], {})
+    assert (len(web.serving), web.sent("create", "delete"), web.disruption_records) == (12, [], {})
 
 
 @pytest.mark.slow(seconds=0.2)
@@ -152,7 +152,7 @@ def test_no_drain_before_approval() -> None:
     web = RunningFleet(replicas=12, drain={"timeoutMinutes": 1})
     web.edit(replicas=1)
     web.run(15)
-    assert (web.last.awaits_approval, web.requests, web.marks) == (True, [], {})
+    assert (web.last.awaits_approval, web.requests, web.disruption_records) == (True, [], {})
     web.approve()
     web.converge()
     assert sorted(web.names("drain")) == sorted(web.names("delete"))
@@ -160,7 +160,7 @@ def test_no_drain_before_approval() -> None:
 
 
 def test_deleted_fleet_is_not_drained() -> None:
-    """Story 28: a tombstone deletes the fleet without waiting for drains, and the marks go with the scale set."""
+    """Story 28: a tombstone deletes the fleet without waiting for drains, and the disruption records go with the scale set."""
     drain = {**WAIT, "timeoutMinutes": 600}
     web = RunningFleet(BUSY, drain=drain, deletionPolicy="Delete")
     web.ask(vm(1))
@@ -172,7 +172,7 @@ def test_deleted_fleet_is_not_drained() -> None:
 
 
 def test_cancelled_tombstone_continues_drains() -> None:
-    """Story 28: after ``state: Present``, the next passes read the marks and complete the replacement."""
+    """Story 28: after ``state: Present``, the next passes read the disruption records and complete the replacement."""
     web = RunningFleet(BUSY, drain=WAIT, deletionPolicy="Delete")
     web.ask(vm(1))
     web.until(lambda: web.sent("drain"))
@@ -209,7 +209,7 @@ def test_denied_hour_on_clock_change() -> None:
     web = RunningFleet(update=quick(windows=windows))
     web.region.clock.advance_to(datetime.fromisoformat("2027-10-31T02:00+02:00"))
     web.edit(NEW)
-    web.until(lambda: web.marks, 180)
+    web.until(lambda: web.disruption_records, 180)
     opens = datetime.fromisoformat("2027-10-31T03:00+01:00")
     assert opens <= web.region.clock.now <= opens + timedelta(minutes=1)
 
@@ -222,22 +222,30 @@ def test_no_mark_that_would_end_late() -> None:
     web.skip(35 - web.minute)
     web.edit(NEW)
     web.run(60)
-    first = {name: one.minute for one in reversed(web.passes) for name in one.marks}
+    first = {name: one.minute for one in reversed(web.passes) for name in one.disruption_records}
     assert 0 < len(first) < 6
     assert max(first.values()) <= 60 - 5 - 3
-    assert (len(web.sent("delete")), web.marks, "Window" in web.waits) == (len(first), {}, True)
+    assert (len(web.sent("delete")), web.disruption_records, "Window" in web.waits) == (
+        len(first),
+        {},
+        True,
+    )
 
 
 @pytest.mark.slow(seconds=0.2)
 def test_no_drain_after_window_closes() -> None:
-    """L43: a marked VM whose successor exists keeps its mark and serves while the window is closed."""
+    """L43: a marked VM whose successor exists keeps its disruption record and serves while the window is closed."""
     web = RunningFleet(update=quick(windows=UNTIL_ONE), drain={"timeoutMinutes": 3})
     web.edit(NEW)
     web.until(lambda: web.sent("install"))
-    marked = set(web.marks)
+    marked = set(web.disruption_records)
     web.skip(60)
     web.run(30)
-    assert (set(web.marks), len(web.serving), web.sent("drain", "delete")) == (marked, 4, [])
+    assert (set(web.disruption_records), len(web.serving), web.sent("drain", "delete")) == (
+        marked,
+        4,
+        [],
+    )
     web.skip(22 * 60 - 30)
     web.converge()
     assert web.images == {NEW: 3}
@@ -251,7 +259,7 @@ def test_drain_ends_after_window_closes() -> None:
     web.skip(60)
     web.hooks.scripts["consul"] = HookResult.DONE
     web.run(15)
-    assert (web.names("delete"), web.marks) == (web.names("drain"), {})
+    assert (web.names("delete"), web.disruption_records) == (web.names("drain"), {})
 
 
 @pytest.mark.slow(seconds=0.2)

@@ -69,7 +69,7 @@ def test_crash_during_rollout() -> None:
 
     for web in after_crashes(prepare, sample=7):
         assert (len(web.sent("create")), sorted(web.names("delete"))) == (2, [vm(1), vm(2)])
-        assert (web.images, len(web.serving), web.marks) == ({NEW: 2}, 2, {})
+        assert (web.images, len(web.serving), web.disruption_records) == ({NEW: 2}, 2, {})
 
 
 @pytest.mark.slow(seconds=0.4)
@@ -118,7 +118,7 @@ def test_two_controllers_share_the_budget() -> None:
                 await apply_plan(web.fleet, one, web.provider, clock, **options) for one in planned
             ]
             assert not any(one.incident or one.violations for one in done)
-            assert len(web.marks) <= 1
+            assert len(web.disruption_records) <= 1
             codes.update(one.error.code for report in done for one in report.outcomes if one.error)
             if all(one.converged for one in done):
                 return
@@ -154,7 +154,7 @@ def test_older_commit_starts_nothing() -> None:
 
 @pytest.mark.parametrize("minutes", [0, 2])
 def test_controller_without_marks_loses_nothing(minutes: int) -> None:
-    """Story 19: a controller that knows no marks deletes one VM of seven, never loses capacity, and keeps unknown tags."""
+    """Story 19: a controller that knows no disruption records deletes one VM of seven, never loses capacity, and keeps unknown tags."""
     web = RunningFleet(replicas=6, update=quick(), template=template(health=None))
     web.edit(template=template(NEW, health=None))
     web.until(lambda: web.sent("create"))

@@ -88,7 +88,7 @@ def test_each_reason_is_shown(reason: Reason) -> None:
     update = quick(expireAfterDays=1)
     web = RunningFleet(replicas=6, update=update, repair=repair, rebalance=rebalance)
     SITUATIONS[reason](web)
-    web.until(lambda: reason in {one.reason for one in web.marks.values()})
+    web.until(lambda: reason in {one.reason for one in web.disruption_records.values()})
     reports = [one.report for one in web.passes]
     assert reason in {one.reason for one in web.plan.disruptions}
     events = [one for before, after in pairwise(reports) for one in events_of(after, before)]
@@ -126,7 +126,7 @@ def test_single_pass_marks_a_vm(tmp_path: Path) -> None:
     for count in (3, 4):
         assert shell.run("reconcile", *WHERE[1:]).code == 0
         web.region = decode((tmp_path / "region.json").read_text())
-        assert (len(web.marks), len(web.vms)) == (1, count)
+        assert (len(web.disruption_records), len(web.vms)) == (1, count)
 
 
 def test_lost_tags_are_explained(tmp_path: Path) -> None:

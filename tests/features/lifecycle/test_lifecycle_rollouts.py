@@ -36,7 +36,7 @@ def test_new_image_replaces_every_vm() -> None:
     web.edit(NEW)
     web.converge(25)
     assert sorted(web.names("delete")) == [vm(1), vm(2), vm(3)]
-    assert (web.images, web.rollout.state, web.marks) == ({NEW: 3}, "Done", {})
+    assert (web.images, web.rollout.state, web.disruption_records) == ({NEW: 3}, "Done", {})
 
 
 @pytest.mark.slow(seconds=0.2)
@@ -169,7 +169,7 @@ def test_gate_holds_the_next_step(answer: HookResult) -> None:
     web = RunningFleet({"smoke": answer}, replicas=2, update=quick(steps=steps))
     web.edit(NEW)
     web.run(40)
-    assert (web.images, web.marks, web.rollout.step) == ({OLD: 1, NEW: 1}, {}, 1)
+    assert (web.images, web.disruption_records, web.rollout.step) == ({OLD: 1, NEW: 1}, {}, 1)
     assert "smoke" in web.rollout.waits
     asked = (web.hooks.called[0].at - web.region.clock.start).total_seconds() / 60
     assert asked >= web.sent("install")[0].minute + 4
@@ -179,15 +179,15 @@ def test_gate_holds_the_next_step(answer: HookResult) -> None:
 
 
 @pytest.mark.slow(seconds=0.2)
-def test_pause_stops_new_marks() -> None:
+def test_pause_stops_new_records() -> None:
     """L18: after ``pause`` no other VM is marked until ``resume``."""
     web = RunningFleet(update=quick())
     web.edit(NEW)
     web.until(lambda: web.sent("create"))
-    marked = set(web.marks)
+    marked = set(web.disruption_records)
     web.command("pause")
     web.run(30)
-    assert {name for one in web.passes for name in one.marks} == marked
+    assert {name for one in web.passes for name in one.disruption_records} == marked
     assert (web.rollout.state, web.images) == ("Paused", {OLD: 2, NEW: 1})
     web.command("resume")
     web.converge()

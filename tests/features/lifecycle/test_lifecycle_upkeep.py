@@ -51,7 +51,7 @@ def test_repair_ends_when_vm_recovers() -> None:
     web.region.make_unhealthy(vm(1), cured_by=Cure.RESTART)
     web.run(20)
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
-    assert (len(web.serving), web.sent("create"), web.marks) == (6, [], {})
+    assert (len(web.serving), web.sent("create"), web.disruption_records) == (6, [], {})
 
 
 def test_deallocated_vm_stays_so() -> None:
@@ -103,16 +103,16 @@ def test_suspect_zone_is_left_alone() -> None:
 
 @pytest.mark.slow(seconds=0.2)
 def test_outage_keeps_marked_vm() -> None:
-    """If an outage begins when the successor of a marked VM exists, both serve on, and the mark stays."""
+    """If an outage begins when the successor of a marked VM exists, both serve on, and the disruption record stays."""
     web = RunningFleet(replicas=6, update=quick(), drain={"timeoutMinutes": 1})
     web.edit(NEW)
     web.until(lambda: web.sent("install"))
-    (marked,) = web.marks
+    (marked,) = web.disruption_records
     zone = next(one for one in "123" if one != web.vms[marked].zone)
     web.region.make_unhealthy(zone=zone)
     web.run(30)
     assert {marked, vm(7)} <= web.serving
-    assert (marked in web.marks, web.sent(*DISRUPTIVE)) == (True, [])
+    assert (marked in web.disruption_records, web.sent(*DISRUPTIVE)) == (True, [])
 
 
 @pytest.mark.slow(seconds=0.3)
@@ -166,7 +166,7 @@ def test_new_process_remembers_full_zone() -> None:
     """After the empty zone has refused a VM, a new process also waits for the cooldown before it tries again."""
     web = uneven_fleet()
     web.scenario(capacity=(CapacityLimit(0, zone="3"),))
-    web.until(lambda: web.sent("delete") and not web.marks)
+    web.until(lambda: web.sent("delete") and not web.disruption_records)
     assert DISRUPTIONS in web.tags
     web.forget()
     web.new_process()
@@ -224,7 +224,7 @@ def test_eviction_starts_a_cooldown() -> None:
     web.run(8)
     web.evict(vm(2))
     evicted_at = web.minute
-    web.until(lambda: web.marks, 180)
+    web.until(lambda: web.disruption_records, 180)
     assert web.minute >= evicted_at + 15
     web.until(lambda: priorities(web) == {"Spot": 3}, 180)
     assert regular in web.names("delete")
@@ -255,8 +255,8 @@ def test_per_hour_covers_all_reasons() -> None:
             edit["update"] = quick(0, perHour=1)
         web.edit(**edit)
         count = len(web.sent("delete"))
-        web.until(lambda: web.new_process() or web.marks, 70)
-        reasons += [one.reason for one in web.marks.values()]
+        web.until(lambda: web.new_process() or web.disruption_records, 70)
+        reasons += [one.reason for one in web.disruption_records.values()]
         web.until(lambda count=count: web.new_process() or web.sent("delete")[count:], 10)
     assert reasons == ["Expired", "Misplaced", "Drifted"]
     times = [one.minute for one in web.sent("create")]

@@ -41,7 +41,7 @@ def test_rollout_leaves_starting_substitutes() -> None:
     for _ in range(5):
         web.skip(1 / 3)
         web.one_pass()
-    assert (len(web.names("create")), web.names("delete"), web.marks) == (2, [], {})
+    assert (len(web.names("create")), web.names("delete"), web.disruption_records) == (2, [], {})
 
 
 def test_dry_run_beside_a_daemon() -> None:

@@ -64,7 +64,11 @@ def test_preempt() -> None:
     assert {one.call.member for one in web.hooks.called} == {vm(2)}
     web.evict(vm(2))
     web.converge()
-    assert (web.names("create"), set(web.vms), web.marks) == ([vm(4)], {vm(1), vm(3), vm(4)}, {})
+    assert (web.names("create"), set(web.vms), web.disruption_records) == (
+        [vm(4)],
+        {vm(1), vm(3), vm(4)},
+        {},
+    )
 
 
 def test_early_notice() -> None:
@@ -116,9 +120,9 @@ def test_notice_without_replacement_is_not_counted() -> None:
     web = SpotFleet()
     web.scenario(capacity=(CapacityLimit(0),))
     web.reporting = {vm(1): EARLY}
-    web.until(lambda: web.marks)
+    web.until(lambda: web.disruption_records)
     web.reporting = {}
-    web.until(lambda: not web.marks, 20)
+    web.until(lambda: not web.disruption_records, 20)
     web.scenario(capacity=())
     web.reporting = {vm(2): EARLY}
     web.until(lambda: vm(2) not in web.vms, 30)
@@ -151,7 +155,7 @@ def test_false_notices_without_capacity(surge: int, drained: int) -> None:
     web.run(10)
     assert len(web.serving) == 3 - drained
     web.reporting = {}
-    web.until(lambda: len(web.serving) == 3 and not web.marks, 20)
+    web.until(lambda: len(web.serving) == 3 and not web.disruption_records, 20)
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
@@ -188,7 +192,7 @@ def test_notice_before_the_night(kind: NoticeType, running: int) -> None:
     web.skip(118.5 - web.minute)
     reported = Notices({web.region.vm(vm(1)).unique_id: kind}, 10)
     web.services = replace(web.services, notices=lambda _: reported)
-    web.until(lambda: web.marks, 1)
+    web.until(lambda: web.disruption_records, 1)
     web.until(lambda: len(web.deallocated) == 3 - running or web.sent("delete"), 10)
     assert web.sent("delete") == []
 

@@ -49,7 +49,7 @@ def test_night_begins_during_a_replacement() -> None:
     web = at_night(update=quick(0))
     morning(web)
     web.edit(NEW)
-    web.until(lambda: web.marks)
+    web.until(lambda: web.disruption_records)
     web.edit(autoscale=rules({"name": "day", "from": "00:00", "until": "24:00", "running": 0}))
     web.run(12)
     assert (web.deallocated >= ALL, web.serving, web.sent("delete")) == (True, set(), [])

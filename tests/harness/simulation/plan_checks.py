@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import marks_by_name, read_marks
+from controller.core.disruption.disruption_records import read_records, records_by_name
 from controller.core.model.availability import NOT_SERVING, Phase, classify
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
@@ -70,15 +70,15 @@ def violations(
             and not report.memory.half_open
             and traits.is_plainly_spread
             and not (fleet and fleet.placement.excluded)
-            and not _marks_decide(seen, part)
+            and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
             found += [("spread", words) for words in spread_is_even(seen, part)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
 
 
-def _marks_decide(observed: Observed, plan: Plan) -> bool:
-    """Whether other marks than those of VMs with a substitute affect the spread, or a substitute is deleted."""
+def _records_decide(observed: Observed, plan: Plan) -> bool:
+    """Whether other disruption records than those of VMs with a substitute affect the spread, or a substitute is deleted."""
     if (
         plan.replacing
         and len(plan.replacing) > len(observed.owned) + len(plan.creates) - plan.desired
@@ -228,8 +228,8 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
     waits = (one.waits for one in plan.disruptions if one.reason is Reason.SCALE_IN)
     lacks_room = any(one and one.reason is Prevented.BUDGET for one in waits)
     if lacks_room and sum(one.name not in gone for one in running) >= plan.desired:
-        marks = marks_by_name(observed)
-        serving = [name for name in serving if not (name in marks and marks[name].drained_at)]
+        records = records_by_name(observed)
+        serving = [name for name in serving if not (name in records and records[name].drained_at)]
     if serving and idle:
         yield f"{serving[0]} runs and is deleted; {idle[0]} does not run and stays"
 
@@ -284,7 +284,7 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     if any(isinstance(step, Tag) for step in plan.steps):
         return
     # VMs that are drained, or have an unanswered deletion, are deleted first, whatever the spread.
-    if any(mark.has_no_traffic for mark in read_marks(observed)):
+    if any(record.has_no_traffic for record in read_records(observed)):
         return
     if any(one.why == UNANSWERED for step in plan.deletes for one in step.victims):
         return

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 from controller.core.disruption import (
     causes,
     drain,
-    mark_updates,
     marking,
     operations,
     outdated,
+    record_updates,
     remaining_budget,
     replacement,
 )
@@ -49,10 +49,10 @@ def _nothing(*_: Any) -> None:
     """Find no obstacle."""
 
 
-def _drained_at_once(context: Any, one: Any, mark: Any) -> Any:
+def _drained_at_once(context: Any, one: Any, record: Any) -> Any:
     """Wait until connections are stopped, but not for the timeout or the hooks."""
-    mark, state = _draining(context, one, mark)
-    return mark, state if state.step else drain.DrainState()
+    record, state = _draining(context, one, record)
+    return record, state if state.step else drain.DrainState()
 
 
 def _one_substitute(context: Any) -> Any:
@@ -60,7 +60,7 @@ def _one_substitute(context: Any) -> Any:
 
 
 def _with_time_of_pass(context: Any, draft: Any) -> None:
-    mark_updates.update_marks(context, draft)
+    record_updates.update_records(context, draft)
     draft.records[DISRUPTIONS] = str(context.now)
 
 
@@ -153,7 +153,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "records-rewritten": Bug(
         "each pass writes a record of the scale set again",
-        (in_phases(mark_updates.update_marks, _with_time_of_pass),),
+        (in_phases(record_updates.update_records, _with_time_of_pass),),
         _ROLLOUTS,
     ),
 }

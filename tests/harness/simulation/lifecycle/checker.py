@@ -99,9 +99,9 @@ class LifecycleChecker(LifecycleTruth):
             marked = {
                 name
                 for moment in moments
-                for name, mark in moment.marks.items()
+                for name, record in moment.disruption_records.items()
                 if name in moment.vms and pool_of(fleet, moment.vms[name]) is pool
-                if mark.reason in REPLACED and not mark.is_by_person
+                if record.reason in REPLACED and not record.is_by_person
             }
             found[key] = wanted + min(len(marked), limits_of(fleet, pool).surge)
         return found
@@ -113,7 +113,7 @@ class LifecycleChecker(LifecycleTruth):
         if intent is None or intent.fleet is None:
             return
         if isinstance(change.request, ScaleSetRequest):
-            self._marks_written(process, intent.fleet, change.request.tags)
+            self._records_written(process, intent.fleet, change.request.tags)
         for name, action in _disrupted_by(change).items():
             one = self._disruption(process, intent.fleet, name, action, intent.reasons[name])
             if one is not None:
@@ -134,7 +134,9 @@ class LifecycleChecker(LifecycleTruth):
 
     def _check(self, one: Disruption) -> None:
         self.world.record.hit(f"{one.action} as {one.reason}")
-        if one.action is not Action.UPDATE and not any(mark.drained_at for mark in one.marks):
+        if one.action is not Action.UPDATE and not any(
+            record.drained_at for record in one.disruption_records
+        ):
             self._note_start(one)
         for invariant, check in disruptions.CHECKS:
             for words in check(self, one):
@@ -145,17 +147,17 @@ class LifecycleChecker(LifecycleTruth):
         if one.was_healthy and one.reason in REPLACED - {"Unhealthy", "Failed"}:
             self.disrupted.add(one.vm.name)
 
-    def _marks_written(self, process: Process, fleet: Fleet, written: Mapping[str, str]) -> None:
+    def _records_written(self, process: Process, fleet: Fleet, written: Mapping[str, str]) -> None:
         """A drain begins with the write that records its start."""
         world, before = self.world, self.tags_of(fleet.ref)
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
-        for name, mark in self.marks_of(fleet.ref, written).items():
-            one = mark.drained_at and self._disruption(
-                process, fleet, name, Action.DRAIN, str(mark.reason)
+        for name, record in self.disruption_records_of(fleet.ref, written).items():
+            one = record.drained_at and self._disruption(
+                process, fleet, name, Action.DRAIN, str(record.reason)
             )
-            if one and not any(earlier.drained_at for earlier in one.marks):
+            if one and not any(earlier.drained_at for earlier in one.disruption_records):
                 self.drains_begun[name] = min(one.moments[0].at, self._begun(one))
                 self._note_start(one)
                 for words in disruptions.begins_in_window(self, one):
@@ -167,7 +169,7 @@ class LifecycleChecker(LifecycleTruth):
     def _begun(self, one: Disruption) -> float:
         """Another process may have begun the same drain since this one has observed the fleet."""
         now, name = one.moments[-1], one.vm.name
-        has_begun = name in now.marks and now.marks[name].drained_at
+        has_begun = name in now.disruption_records and now.disruption_records[name].drained_at
         return self.drains_begun.get(name, now.at) if has_begun else now.at
 
     def _applied(self, process: Process, change: Change, before: list[InstanceRecord]) -> None:

@@ -17,7 +17,7 @@ from tests.harness.simulation.process import PROCESS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.spec.values import Fleet, Pool
     from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.lifecycle.checker import LifecycleChecker
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 SCHEDULED = frozenset({"Drifted", "Expired", "Operation", "Maintenance", "Misplaced", "SpotReturn"})
 """Reasons that wait for a window."""
 REPLACED = SCHEDULED | {"Asked", "Unhealthy", "Failed"}
-"""Reasons that need a mark."""
+"""Reasons that need a disruption record."""
 _DAY = 86_400.0
 _OFF = frozenset({Phase.STOPPING, Phase.STOPPED, Phase.DEALLOCATING, Phase.DEALLOCATED})
 
@@ -58,10 +58,14 @@ class Disruption:
         return all(self.vm.name in one.proven for one in self.moments)
 
     @property
-    def marks(self) -> list[Mark]:
-        """The marks that the VM had at the observations of the pass."""
+    def disruption_records(self) -> list[DisruptionRecord]:
+        """The disruption records that the VM had at the observations of the pass."""
         name = self.vm.name
-        return [one.marks[name] for one in self.moments[:-1] if name in one.marks]
+        return [
+            one.disruption_records[name]
+            for one in self.moments[:-1]
+            if name in one.disruption_records
+        ]
 
     def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
         """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
@@ -82,20 +86,24 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     if not one.was_healthy or one.action in {Action.UPDATE, Action.START}:
         return
     is_drained = any(one.vm.name in moment.drained for moment in one.moments)
-    by_person = any(mark.stays_drained or mark.action is Action.DRAIN for mark in one.marks)
+    by_person = any(
+        record.stays_drained or record.action is Action.DRAIN for record in one.disruption_records
+    )
     if is_drained and (by_person or one.reason not in REPLACED):
         yield from _drained_voter_is_spare(one)
         return
     # A person may drain one VM of each pool: docs/single-vms.md, "Availability".
-    is_asked = one.action is Action.DRAIN and any(mark.action is Action.DRAIN for mark in one.marks)
+    is_asked = one.action is Action.DRAIN and any(
+        record.action is Action.DRAIN for record in one.disruption_records
+    )
     for pool in (one.pool, None):
         serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
         serving |= (
             one.others(pool, _oldest_without_probe) if truth.world.may_lack_templates else set()
         )
         if one.fleet.ref.name in truth.wiped and one.fleet.drain is None:
-            # A drain whose mark was lost is not noticed: docs/single-vms.md.
-            serving |= one.others(pool, _drained_without_mark)
+            # A drain whose disruption record was lost is not noticed: docs/single-vms.md.
+            serving |= one.others(pool, _drained_without_record)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and 2 * len(serving) <= one.fleet.replicas:
@@ -113,31 +121,37 @@ def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
 def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
-    by_person = any(mark.stays_drained for mark in one.marks)
+    by_person = any(record.stays_drained for record in one.disruption_records)
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
         least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
-        marks = one.moments[0].marks
-        worked_on = sum(_is_working(marks.get(name)) for name in one.taken)
+        records = one.moments[0].disruption_records
+        worked_on = sum(_is_working(records.get(name)) for name in one.taken)
         least -= min(worked_on, len(excused) + max(1, limits.missing))
         # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
         return least - len(excused) * (tags.REPLACES in one.vm.tags)
-    actions = {mark.action for mark in one.marks} if one.action is Action.DRAIN else {one.action}
+    actions = (
+        {record.action for record in one.disruption_records}
+        if one.action is Action.DRAIN
+        else {one.action}
+    )
     is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
     # A person's restart in the same pass has a lower floor, whichever of the two requests is sent first.
-    others = filter(None, map(one.moments[0].marks.get, one.taken))
-    if any(mark.reason is Reason.ASKED and mark.action is not Action.REPLACE for mark in others):
+    others = filter(None, map(one.moments[0].disruption_records.get, one.taken))
+    if any(
+        record.reason is Reason.ASKED and record.action is not Action.REPLACE for record in others
+    ):
         least = min(least, limits.wanted - 1)
     return max(least, min(1, limits.wanted - limits.missing))
 
 
-def _drained_without_mark(moment: Moment) -> frozenset[str]:
-    return frozenset((moment.drained & moment.healthy) - moment.marks.keys())
+def _drained_without_record(moment: Moment) -> frozenset[str]:
+    return frozenset((moment.drained & moment.healthy) - moment.disruption_records.keys())
 
 
 def _oldest_without_probe(moment: Moment) -> frozenset[str]:
@@ -152,7 +166,7 @@ def _not_waited_for(moment: Moment) -> frozenset[str]:
     return frozenset(
         name
         for name, vm in moment.vms.items()
-        if (name in moment.marks and moment.marks[name].is_by_person)
+        if (name in moment.disruption_records and moment.disruption_records[name].is_by_person)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and moment.at - vm.created_at > _DAY)
     )
@@ -167,10 +181,10 @@ def _early(truth: LifecycleChecker, one: Disruption) -> int:
 
 
 def one_victim_for_one_reason(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
-    """I28: a VM is disrupted only after its mark was observed, for a reason that is true of it; a new VM replaces one."""
+    """I28: a VM is disrupted only after its disruption record was observed, for a reason that is true of it; a new VM replaces one."""
     if one.reason not in REPLACED:
         return
-    if not any(not mark.waits or mark.drained_at for mark in one.marks):
+    if not any(not record.waits or record.drained_at for record in one.disruption_records):
         yield f"{one}: no observation of the pass showed its mark"
     if one.action is not Action.DRAIN and not _is_true(truth, one):
         yield f"{one}: this is not true of it"
@@ -178,7 +192,11 @@ def one_victim_for_one_reason(truth: LifecycleChecker, one: Disruption) -> Itera
         limits, left = limits_of(one.fleet, pool), one.others(pool, lambda m: frozenset(m.vms))
         left |= {name for name in one.taken & one.moments[-1].vms.keys() if _stays(truth, name)}
         least = limits.wanted - max(limits.missing, _early(truth, one))
-        if one.was_healthy and len(left) < least and not any(m.drained_at for m in one.marks):
+        if (
+            one.was_healthy
+            and len(left) < least
+            and not any(m.drained_at for m in one.disruption_records)
+        ):
             yield f"{one}: only {sorted(left)} are left of {limits.wanted}"
 
 
@@ -223,7 +241,7 @@ def _in_progress(truth: LifecycleChecker, one: Disruption) -> list[InstanceRecor
             for moment in one.moments
         )
         is_working = all(
-            _is_working(moment.marks.get(name))
+            _is_working(moment.disruption_records.get(name))
             and (name in moment.healthy or truth.is_operated(moment.vms.get(name, vm)))
             for moment in one.moments
         )
@@ -238,20 +256,26 @@ def _being_updated(one: Disruption) -> set[str]:
         name
         for name, vm in one.moments[-1].vms.items()
         if name != one.vm.name and ">" in vm.tags.get(tags.TEMPLATE, "")
-        if all(_is_working(moment.marks.get(name)) for moment in one.moments)
+        if all(_is_working(moment.disruption_records.get(name)) for moment in one.moments)
     }
 
 
-def _is_working(mark: Mark | None) -> bool:
-    if mark is None or mark.waits or mark.restoring or mark.is_by_person or mark.stays_drained:
+def _is_working(record: DisruptionRecord | None) -> bool:
+    if (
+        record is None
+        or record.waits
+        or record.restoring
+        or record.is_by_person
+        or record.stays_drained
+    ):
         return False
-    return mark.reason not in {Reason.SCALE_IN, Reason.DRAIN_ENDED}
+    return record.reason not in {Reason.SCALE_IN, Reason.DRAIN_ENDED}
 
 
 def _begins(one: Disruption) -> bool:
     """Whether the request takes a serving VM out of service or changes it, for work that counts against the budget."""
     is_serving = all(one.vm.name in moment.serving for moment in one.moments)
-    is_work = one.reason in REPLACED and all(map(_is_working, one.marks))
+    is_work = one.reason in REPLACED and all(map(_is_working, one.disruption_records))
     return is_work and one.was_healthy and is_serving
 
 
@@ -261,7 +285,7 @@ def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     if not (others and _begins(one)):
         return
     # A drain or a change in place that began under an earlier spec is completed.
-    has_begun = any(mark.drained_at or mark.acted_at for mark in one.marks)
+    has_begun = any(record.drained_at or record.acted_at for record in one.disruption_records)
     has_begun |= ">" in one.vm.tags.get(tags.TEMPLATE, "")
     takes_passes = one.fleet.drain or one.action is Action.UPDATE
     specs = truth.world.specs_of(one.fleet.ref) if takes_passes and has_begun else [one.fleet]
@@ -318,7 +342,9 @@ def begins_in_window(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
         return
     rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
     is_rollback = one.reason == "Drifted" and any(r.state is State.ROLLED_BACK for r in rollouts)
-    if not is_rollback and not any(mark.drained_at or mark.acted_at for mark in one.marks):
+    if not is_rollback and not any(
+        record.drained_at or record.acted_at for record in one.disruption_records
+    ):
         yield f"{one}: the windows are closed"
 
 

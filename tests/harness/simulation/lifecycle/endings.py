@@ -33,9 +33,13 @@ _REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
 def left_by_people(world: LifecycleWorld, now: Moment) -> set[str]:
     """Return the VMs that people have stopped or drained."""
     asked = {name for name, action in world.checker.asked if action is Action.DRAIN}
-    drained = {name for name in asked & now.marks.keys() if now.marks[name].is_by_person}
+    drained = {
+        name
+        for name in asked & now.disruption_records.keys()
+        if now.disruption_records[name].is_by_person
+    }
     if world.checker.wiped and "drain" not in world.lifecycle.blocks:
-        # Without ``drain`` in the spec, the backend pools are read only for a mark.
+        # Without ``drain`` in the spec, the backend pools are read only for a disruption record.
         drained |= asked & now.drained
     stopped = world.checker.stopped.keys() & now.vms.keys()
     return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
@@ -155,8 +159,12 @@ def _availability_obstacle(world: LifecycleWorld, fleet: Fleet, now: Moment) -> 
         return "too few voters are healthy to do without one that may be"
     if fleet.quorum and _needs_only_voter(world, fleet):
         return "work on the only voter of a pool"
-    for name, mark in now.marks.items():
-        if name in now.vms and mark.reason is Reason.ASKED and mark.action is not Action.REPLACE:
+    for name, record in now.disruption_records.items():
+        if (
+            name in now.vms
+            and record.reason is Reason.ASKED
+            and record.action is not Action.REPLACE
+        ):
             is_needed = pool_of(fleet, now.vms[name]).replicas == 1
             if is_needed and name in now.serving:
                 return "a request for the only VM of a pool"

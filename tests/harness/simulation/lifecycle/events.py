@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from controller.core.disruption import marks, power
+from controller.core.disruption import disruption_records, power
 from controller.core.model import tag_values, tags
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
@@ -245,8 +245,10 @@ class Events:
             action is not Action.REPLACE and power.refusal(context, member, action)
         ):
             return False
-        asked = marks.request(marks.read_marks(context.observed), [member], action)
-        self._write(ref, tags.LEAVING, marks.format_marks(asked))
+        asked = disruption_records.request(
+            disruption_records.read_records(context.observed), [member], action
+        )
+        self._write(ref, tags.LEAVING, disruption_records.format_records(asked))
         self._world.checker.asked.add((member.name, action))
         return True
 
@@ -255,8 +257,8 @@ class Events:
         member = self._member(ref, context)
         if member is None or power.refusal(context, member, Action.STOP):
             return False
-        marked = power.marks_before_request(context, member, Action.STOP)
-        self._write(ref, tags.LEAVING, marks.format_marks(marked))
+        marked = power.records_before_request(context, member, Action.STOP)
+        self._write(ref, tags.LEAVING, disruption_records.format_records(marked))
         world.checker.note_foreign_change(member.name)
         with suppress(ProviderError):
             world.region.operate(ref, member.name, PowerOperation.POWER_OFF)
@@ -276,13 +278,17 @@ class Events:
         """Start the VMs that people have stopped, cancel their drains, and end their pause."""
         checker = self._world.checker
         checker.stopped.clear()
-        if any(one.is_by_person or one.stays_drained for one in checker.marks_of(ref).values()):
+        if any(
+            one.is_by_person or one.stays_drained
+            for one in checker.disruption_records_of(ref).values()
+        ):
             context = self._context(ref)
             found = [
-                replace(one, stays_drained=False) for one in marks.read_marks(context.observed)
+                replace(one, stays_drained=False)
+                for one in disruption_records.read_records(context.observed)
             ]
             left = (one.ended() if one.is_by_person else one for one in found)
-            self._write(ref, tags.LEAVING, marks.format_marks(filter(None, left)))
+            self._write(ref, tags.LEAVING, disruption_records.format_records(filter(None, left)))
         if any(one.pause == "p" for one in checker.progress_of(ref).values()):
             self._rollout_command(control.Command.RESUME, ref)
 

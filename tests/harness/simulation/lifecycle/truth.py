@@ -6,7 +6,7 @@ import base64
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.marks import parse_marks
+from controller.core.disruption.disruption_records import parse_records
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool, parse_progress
@@ -20,7 +20,7 @@ from tests.harness.simulation.lifecycle.settings import Version
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from controller.core.disruption.marks import Mark
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Action, Fleet, Pool, Share
     from providers.base import ScaleSetRef
@@ -40,7 +40,7 @@ class Moment:
         healthy: Those whose application works. A VM that others restart counts, because Azure shows it as running.
         proven: Healthy VMs that run without an error, and whose health probe is installed.
         drained: Those that a load balancer or a hook has taken out of service.
-        marks: The marks on the scale set, by name of the VM.
+        disruption_records: The records on the scale set, by name of the VM.
         progress: The rollouts on the scale set, by key of the pool.
     """
 
@@ -49,7 +49,7 @@ class Moment:
     healthy: frozenset[str]
     proven: frozenset[str]
     drained: frozenset[str]
-    marks: Mapping[str, Mark]
+    disruption_records: Mapping[str, DisruptionRecord]
     progress: Mapping[str, Progress]
 
     @property
@@ -93,11 +93,13 @@ class LifecycleTruth(InvariantChecker):
         found = self.world.region.world.sets.get(ref.id.lower())
         return found.tags if found else {}
 
-    def marks_of(self, ref: ScaleSetRef, of: Mapping[str, str] | None = None) -> dict[str, Mark]:
-        """Return the marks of existing VMs by name: those on the scale set, or those in the tags ``of``."""
+    def disruption_records_of(
+        self, ref: ScaleSetRef, of: Mapping[str, str] | None = None
+    ) -> dict[str, DisruptionRecord]:
+        """Return the disruption records of existing VMs by name: those on the scale set, or those in the tags ``of``."""
         text = tag_values.joined(self.tags_of(ref) if of is None else of, tags.LEAVING)
         names = {str(serial_of(one.name)): one.name for one in self.members(ref)} if text else {}
-        return {names[one.key]: one for one in parse_marks(text) if one.key in names}
+        return {names[one.key]: one for one in parse_records(text) if one.key in names}
 
     def progress_of(self, ref: ScaleSetRef) -> dict[str, Progress]:
         """Return the rollouts on a scale set."""
@@ -124,7 +126,7 @@ class LifecycleTruth(InvariantChecker):
             healthy=healthy,
             proven=frozenset(name for name in healthy if _is_probed(vms[name], now)),
             drained=frozenset(name for name, one in vms.items() if one.down_in or name in hooked),
-            marks=self.marks_of(ref),
+            disruption_records=self.disruption_records_of(ref),
             progress=self.progress_of(ref),
         )
 

@@ -73,7 +73,7 @@ _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
 
 
 @dataclass(frozen=True, slots=True)
-class Mark:
+class DisruptionRecord:
     """What is to be done with a VM, and how far that is.
 
     Attributes:
@@ -132,26 +132,32 @@ class Mark:
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
         return self.reason is Reason.ASKED and is_lasting
 
-    def draining(self, now: datetime) -> Mark:
-        """Return the mark with which a drain begins, unless one has begun."""
+    def draining(self, now: datetime) -> DisruptionRecord:
+        """Return the record with which a drain begins, unless one has begun."""
         if self.drained_at is not None:
             return self
         return replace(
             self, drained_at=tag_values.next_minute(now), is_provisional=True, restoring=False
         )
 
-    def undrained(self) -> Mark:
-        """Return the mark with which a drain is undone, if one has begun."""
+    def undrained(self) -> DisruptionRecord:
+        """Return the record with which a drain is undone, if one has begun."""
         if self.stays_drained:
             return self
         return replace(self, drained_at=None, restoring=self.has_no_traffic)
 
-    def ended(self) -> Mark | None:
-        """Return what is left of a mark whose reason has ended: nothing, unless traffic must be restored."""
+    def ended(self) -> DisruptionRecord | None:
+        """Return what is left of a record whose reason has ended: nothing, unless traffic must be restored."""
         if self.stays_drained:
-            drain = Mark(self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at)
+            drain = DisruptionRecord(
+                self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at
+            )
             return replace(drain, is_provisional=self.is_provisional)
-        return Mark(self.key, Reason.DRAIN_ENDED, restoring=True) if self.has_no_traffic else None
+        return (
+            DisruptionRecord(self.key, Reason.DRAIN_ENDED, restoring=True)
+            if self.has_no_traffic
+            else None
+        )
 
     def is_in_progress(self, instance: Instance, now: datetime) -> bool:
         """Whether the action was requested and may not be complete."""
@@ -178,20 +184,20 @@ def key_of(member: Member) -> str:
 
 
 @lru_cache(maxsize=64)
-def parse_marks(value: str | None) -> tuple[Mark, ...]:
+def parse_records(value: str | None) -> tuple[DisruptionRecord, ...]:
     """Parse the tag. Entries that no version can have written are left out."""
-    found: dict[str, Mark] = {}
+    found: dict[str, DisruptionRecord] = {}
     for entry in filter(None, map(_ENTRY.fullmatch, (value or "").split())):
         key = str(int(entry["serial"])) if entry["serial"] else entry["name"].lower()
-        found.setdefault(key, _mark(key, entry))
+        found.setdefault(key, _record(key, entry))
     return tuple(found.values())
 
 
-def _mark(key: str, entry: re.Match[str]) -> Mark:
+def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
     reason, action = _REASONS.get(entry["reason"].lower()), _ACTIONS.get(entry["action"] or "")
     if reason is None or action is None:
-        return Mark(key, None, unknown=entry[0])
-    return Mark(
+        return DisruptionRecord(key, None, unknown=entry[0])
+    return DisruptionRecord(
         key=key,
         reason=reason,
         waits=entry["reason"].isupper(),
@@ -205,51 +211,53 @@ def _mark(key: str, entry: re.Match[str]) -> Mark:
     )
 
 
-def format_marks(marks: Iterable[Mark]) -> str:
-    """Return the value of the tag; empty without marks."""
-    return " ".join(mark.text for mark in marks)
+def format_records(records: Iterable[DisruptionRecord]) -> str:
+    """Return the value of the tag; empty without records."""
+    return " ".join(record.text for record in records)
 
 
-def read_marks(observed: Observed) -> tuple[Mark, ...]:
-    """Return the marks on the scale set."""
+def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
+    """Return the records on the scale set."""
     now = observed.observed_at
     return tuple(
         replace(
-            mark,
-            drained_at=tag_values.not_later(mark.drained_at, now),
-            acted_at=tag_values.not_later(mark.acted_at, now),
+            record,
+            drained_at=tag_values.not_later(record.drained_at, now),
+            acted_at=tag_values.not_later(record.acted_at, now),
         )
-        for mark in parse_marks(tag_values.read(observed, LEAVING))
+        for record in parse_records(tag_values.read(observed, LEAVING))
     )
 
 
-def marks_by_name(observed: Observed) -> dict[str, Mark]:
-    """Return the marks of the managed VMs that exist, by the name of the VM, in the order of the tag.
+def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:
+    """Return the records of the managed VMs that exist, by the name of the VM, in the order of the tag.
 
-    If the scale set has lost its tags, each VM without traffic gets a mark that undoes its drain.
+    If the scale set has lost its tags, each VM without traffic gets a record that undoes its drain.
     """
-    marks = read_marks(observed)
-    if not marks and observed.serials is None and (lost := without_traffic(observed)):
+    records = read_records(observed)
+    if not records and observed.serials is None and (lost := without_traffic(observed)):
         return {
-            one.name: Mark(key_of(one), Reason.DRAIN_ENDED, restoring=True)
+            one.name: DisruptionRecord(key_of(one), Reason.DRAIN_ENDED, restoring=True)
             for one in observed.owned
             if one.name in lost
         }
-    names = {key_of(one): one.name for one in observed.owned} if marks else {}
-    return {names[mark.key]: mark for mark in marks if mark.reason and mark.key in names}
+    names = {key_of(one): one.name for one in observed.owned} if records else {}
+    return {
+        names[record.key]: record for record in records if record.reason and record.key in names
+    }
 
 
 def out_of_service(observed: Observed) -> frozenset[str]:
     """Return the VMs that do not serve whatever Azure shows of them: they are drained, or are being restarted."""
-    marks = marks_by_name(observed)
-    instances = {one.name: one.instance for one in observed.owned} if marks else {}
+    records = records_by_name(observed)
+    instances = {one.name: one.instance for one in observed.owned} if records else {}
     disrupted = (
         name
-        for name, mark in marks.items()
-        if mark.has_no_traffic
+        for name, record in records.items()
+        if record.has_no_traffic
         or (
-            mark.action is not Action.UPDATE
-            and mark.is_in_progress(instances[name], observed.observed_at)
+            record.action is not Action.UPDATE
+            and record.is_in_progress(instances[name], observed.observed_at)
         )
     )
     return frozenset((*disrupted, *without_traffic(observed)))
@@ -262,19 +270,19 @@ def without_traffic(observed: Observed) -> frozenset[str]:
 
 
 def request(
-    marks: Sequence[Mark], members: Iterable[Member], action: Action = Action.REPLACE
-) -> tuple[Mark, ...]:
-    """Add a person's request for an action on VMs. It takes the place of other marks, and continues their drains."""
-    found = {mark.key: mark for mark in marks}
+    records: Sequence[DisruptionRecord], members: Iterable[Member], action: Action = Action.REPLACE
+) -> tuple[DisruptionRecord, ...]:
+    """Add a person's request for an action on VMs. It takes the place of other records, and continues their drains."""
+    found = {record.key: record for record in records}
     for key in map(key_of, members):
-        before = found.get(key, Mark(key, None, waits=True))
+        before = found.get(key, DisruptionRecord(key, None, waits=True))
         is_repeated = (before.reason, before.action) == (Reason.ASKED, action)
         if is_repeated and (before.acted_at is None or before.is_by_person):
             continue
         # What has begun keeps its place in the budget only if it is continued.
         continues = before.action is action and before.acted_at is None
         was_drained = before.action is Action.DRAIN and before.drained_at is not None
-        found[key] = Mark(
+        found[key] = DisruptionRecord(
             key,
             Reason.ASKED,
             waits=before.waits or not continues or before.reason is Reason.SCALE_IN,
@@ -287,18 +295,22 @@ def request(
     return tuple(found.values())
 
 
-def withdraw(marks: Sequence[Mark], members: Iterable[Member]) -> tuple[Mark, ...]:
-    """Remove the marks of VMs, also of those on which work has begun."""
+def withdraw(
+    records: Sequence[DisruptionRecord], members: Iterable[Member]
+) -> tuple[DisruptionRecord, ...]:
+    """Remove the records of VMs, also of those on which work has begun."""
     keys = {key_of(one) for one in members}
-    return tuple(filter(None, (mark.ended() if mark.key in keys else mark for mark in marks)))
+    return tuple(
+        filter(None, (record.ended() if record.key in keys else record for record in records))
+    )
 
 
 def withdrawn(plan: Plan, fresh: Observed) -> frozenset[str]:
     """Return the VMs that a plan replaces although the scale set no longer says so."""
     named = {
         name
-        for name, mark in marks_by_name(fresh).items()
-        if mark.reason in REPLACEMENTS and mark.action is Action.REPLACE and not mark.waits
+        for name, record in records_by_name(fresh).items()
+        if record.reason in REPLACEMENTS and record.action is Action.REPLACE and not record.waits
     }
     victims = (one for step in plan.deletes if step.reason in REPLACEMENTS for one in step.victims)
     return frozenset(one.instance for one in victims if one.instance not in named)
@@ -307,7 +319,7 @@ def withdrawn(plan: Plan, fresh: Observed) -> frozenset[str]:
 def with_progress(value: str, sent: Iterable[Member]) -> str:
     """Return the value of the tag after Azure has accepted one more request of the change in place of these VMs."""
     keys = {key_of(one) for one in sent}
-    return format_marks(
-        replace(mark, sent=mark.sent + 1) if mark.key in keys else mark
-        for mark in parse_marks(value)
+    return format_records(
+        replace(record, sent=record.sent + 1) if record.key in keys else record
+        for record in parse_records(value)
     )

@@ -1,4 +1,4 @@
-"""Decides about the marks on which no work continues, and returns all of them to the tag."""
+"""Decides about the records on which no work continues, and returns all of them to the tag."""
 
 from __future__ import annotations
 
@@ -6,8 +6,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import actions, drain, marking, operations, times
-from controller.core.disruption.candidate import Candidate, Effect, present_marks
-from controller.core.disruption.marks import Mark, format_marks, key_of, read_marks
+from controller.core.disruption.candidate import Candidate, Effect, present_records
+from controller.core.disruption.disruption_records import (
+    DisruptionRecord,
+    format_records,
+    key_of,
+    read_records,
+)
 from controller.core.disruption.outcome import Outcomes
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
@@ -27,8 +32,8 @@ if TYPE_CHECKING:
 _REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
-def update_marks(context: PlanningContext, draft: PlanDraft) -> None:
-    """Add the new values of the tags with marks, operations and the pace to the plan."""
+def update_records(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add the new values of the tags with disruption records, operations and the pace to the plan."""
     outcomes = Outcomes(context, draft)
     newly_marked = _decide_about_candidates(outcomes)
     locks_are_unreadable = context.observed.locks is None
@@ -43,14 +48,14 @@ def update_marks(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def _decide_about_candidates(outcomes: Outcomes) -> list[Candidate]:
-    """Mark the new candidates, and record those that wait or rest. Return the new ones."""
+    """Mark the new candidates, and note those that wait or rest. Return the new ones."""
     context = outcomes.context
     selection = marking.select(context)
     # A scale-in may delete a VM that was to be replaced or restarted.
-    decided = {*outcomes.marks, *(member.name for member in outcomes.draft.deleted)}
+    decided = {*outcomes.disruption_records, *(member.name for member in outcomes.draft.deleted)}
     new = [candidate for candidate in selection.new if candidate.member.name not in decided]
     for candidate in new:
-        outcomes.add(candidate, _new_mark(context, candidate), Stage.MARKED)
+        outcomes.add(candidate, _new_record(context, candidate), Stage.MARKED)
     for candidate, obstacle in selection.pending:
         if candidate.member.name not in decided:
             _wait(outcomes, candidate, obstacle)
@@ -81,42 +86,51 @@ def _excuse_surplus(draft: PlanDraft) -> None:
 
 def _write_tags(outcomes: Outcomes, newly_marked: Iterable[Candidate]) -> None:
     context, draft = outcomes.context, outcomes.draft
-    marks = _all_marks(outcomes)
-    text = format_marks(marks)
-    draft.leaving = None if text == tag_values.read(context.observed, tags.LEAVING) else text
+    records = _all_records(outcomes)
+    text = format_records(records)
+    draft.disruption_tag = None if text == tag_values.read(context.observed, tags.LEAVING) else text
     requested = {
         step.instance
         for step in draft.steps
         if type(step) is Operate and step.reason is Reason.OPERATION
     }
     scheduled = sum(candidate.is_scheduled for candidate in newly_marked)
-    records = {
+    other_tags = {
         tags.OPERATIONS: operations.new_tag_value(context, requested),
-        tags.DISRUPTIONS: times.new_tag_value(context, scheduled, marks),
+        tags.DISRUPTIONS: times.new_tag_value(context, scheduled, records),
     }
     draft.records |= {
         name: text
-        for name, text in records.items()
+        for name, text in other_tags.items()
         if text != tag_values.read(context.observed, name)
     }
 
 
 def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
-    """Undo the drains of these VMs, and leave all other marks as they are."""
+    """Undo the drains of these VMs, and leave all other records as they are."""
     context = outcomes.context
     for member in members:
-        _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), context.marks[member.name])
-    changed = {context.marks[name].key: mark for name, mark in outcomes.marks.items()}
-    marks = (changed.get(one.key, one) for one in read_marks(context.observed))
-    text = format_marks(filter(None, marks))
-    outcomes.draft.leaving = (
+        _end(
+            outcomes,
+            Candidate(member, Reason.DRAIN_ENDED, ""),
+            context.disruption_records[member.name],
+        )
+    changed = {
+        context.disruption_records[name].key: record
+        for name, record in outcomes.disruption_records.items()
+    }
+    records = (changed.get(one.key, one) for one in read_records(context.observed))
+    text = format_records(filter(None, records))
+    outcomes.draft.disruption_tag = (
         None if text == tag_values.read(context.observed, tags.LEAVING) else text
     )
 
 
-def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
+def _new_record(context: PlanningContext, one: Candidate) -> DisruptionRecord:
     """A drain continues for the same reason, as between the attempts of a repair. Any other is undone until it is needed."""
-    before = present_marks(context).get(one.member.name) or Mark(key_of(one.member), None)
+    before = present_records(context).get(one.member.name) or DisruptionRecord(
+        key_of(one.member), None
+    )
     before = before if before.reason is one.reason else before.undrained()
     return replace(
         before, reason=one.reason, waits=False, action=one.action, sent=0, acted_at=None, unknown=""
@@ -124,9 +138,9 @@ def _new_mark(context: PlanningContext, one: Candidate) -> Mark:
 
 
 def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
-    """Record why a VM waits. Its drain is undone, and its mark is kept only if that cannot be found again."""
+    """Note why a VM waits. Its drain is undone, and its record is kept only if that cannot be found again."""
     context, name = outcomes.context, one.member.name
-    mark = present_marks(context).get(name)
+    record = present_records(context).get(name)
     if one.reason is Reason.ASKED and one.effect is Effect.FORBIDS and obstacle.instance:
         outcomes.draft.blocked.append(obstacle)
     elif (
@@ -135,87 +149,94 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         and one.reason in {Reason.DRIFTED, Reason.UNHEALTHY, Reason.OPERATION}
     ):
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
-    if mark and mark.reason is one.reason and one.reason in _REPAIRS and mark.acted_at:
-        outcomes.add(one, mark, Stage.PENDING, obstacle)
-    elif mark and mark.reason is one.reason and _is_remembered(one, obstacle):
-        waiting = replace(mark, waits=True)
-        if mark.waits and mark.drained_at and one.effect < Effect.FORBIDS:
+    if record and record.reason is one.reason and one.reason in _REPAIRS and record.acted_at:
+        outcomes.add(one, record, Stage.PENDING, obstacle)
+    elif record and record.reason is one.reason and _is_remembered(one, obstacle):
+        waiting = replace(record, waits=True)
+        if record.waits and record.drained_at and one.effect < Effect.FORBIDS:
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)
-    elif mark and mark.has_no_traffic:
-        _end(outcomes, one, mark)
+    elif record and record.has_no_traffic:
+        _end(outcomes, one, record)
     else:
-        # Another process may have the template, and would write the mark again.
-        is_kept = obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(mark)
-        outcomes.add(one, mark if is_kept else None, Stage.PENDING, obstacle)
+        # Another process may have the template, and would write the record again.
+        is_kept = obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(record)
+        outcomes.add(one, record if is_kept else None, Stage.PENDING, obstacle)
 
 
 def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:
-    """Whether only the mark says what to do: a person has asked for it, or a repair would begin with its first action again."""
+    """Whether only the record says what to do: a person has asked for it, or a repair would begin with its first action again."""
     return one.reason is Reason.ASKED or (
         one.reason in _REPAIRS and obstacle.reason is Prevented.REFUSED
     )
 
 
 def _rest(outcomes: Outcomes, work: Work) -> None:
-    one, mark = work.candidate, work.mark
-    if one.serves_again or mark.restoring:
-        outcomes.restore(one, mark, Stage.RESTING, one.obstacle)
-    elif mark.action is Action.DRAIN:
-        mark, state = drain.draining(outcomes.context, one, mark)
+    one, record = work.candidate, work.record
+    if one.serves_again or record.restoring:
+        outcomes.restore(one, record, Stage.RESTING, one.obstacle)
+    elif record.action is Action.DRAIN:
+        record, state = drain.draining(outcomes.context, one, record)
         outcomes.carry_out(state)
         outcomes.add(
-            one, mark, Stage.DRAINING if state.waits else Stage.RESTING, state.waits or one.obstacle
+            one,
+            record,
+            Stage.DRAINING if state.waits else Stage.RESTING,
+            state.waits or one.obstacle,
         )
     else:
-        outcomes.add(one, mark, Stage.RESTING, one.obstacle)
+        outcomes.add(one, record, Stage.RESTING, one.obstacle)
 
 
-def _end(outcomes: Outcomes, one: Candidate, mark: Mark) -> None:
-    """Restore the traffic of a VM, and only then remove its mark."""
-    ended = mark.ended()
+def _end(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
+    """Restore the traffic of a VM, and only then remove its record."""
+    ended = record.ended()
     if ended is None or ended.reason is not Reason.DRAIN_ENDED:
-        outcomes.marks[one.member.name] = ended
+        outcomes.disruption_records[one.member.name] = ended
         return
     back = Candidate(one.member, Reason.DRAIN_ENDED, "it no longer has to be drained", Action.DRAIN)
-    if not mark.restoring:
+    if not record.restoring:
         outcomes.add(back, ended, Stage.RESTORING)
     elif drain.restoring(outcomes.context, one.member, back.reason).waits is None:
-        outcomes.marks[one.member.name] = None
+        outcomes.disruption_records[one.member.name] = None
     else:
         outcomes.restore(back, ended, Stage.RESTORING, None)
 
 
 def _end_others(outcomes: Outcomes) -> None:
-    """End the marks whose reason no longer exists."""
+    """End the records whose reason no longer exists."""
     context = outcomes.context
     deleted = {one.name for one in outcomes.draft.deleted}
-    for member in (*context.by_phase.active, *context.by_phase.outside) if context.marks else ():
-        mark = present_marks(context).get(member.name)
-        if mark and mark.reason is Reason.ASKED and member.name not in context.pools:
+    for member in (
+        (*context.by_phase.active, *context.by_phase.outside) if context.disruption_records else ()
+    ):
+        record = present_records(context).get(member.name)
+        if record and record.reason is Reason.ASKED and member.name not in context.pools:
             # Its pool may only be lost in a merge.
-            outcomes.marks.setdefault(member.name, mark)
-        elif mark and member.name not in outcomes.marks and member.name not in deleted:
-            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), mark)
+            outcomes.disruption_records.setdefault(member.name, record)
+        elif (
+            record and member.name not in outcomes.disruption_records and member.name not in deleted
+        ):
+            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
 
 
-def _of_other_vms(context: PlanningContext) -> dict[str, Mark | None]:
-    """Return the keys of all marks, with those of newer versions and those that a VM without its tags needs when it gets them back."""
-    marks = read_marks(context.observed)
-    untagged = [one for one in context.observed.members if not one.owned] if marks else []
+def _of_other_vms(context: PlanningContext) -> dict[str, DisruptionRecord | None]:
+    """Return the keys of all records, with those of newer versions and those that a VM without its tags needs when it gets them back."""
+    records = read_records(context.observed)
+    untagged = [one for one in context.observed.members if not one.owned] if records else []
     keys = {key for one in untagged for key in (key_of(one), one.name.lower())}
     keys -= {key_of(one) for one in context.observed.owned} if keys else set()
 
-    def is_kept(mark: Mark) -> bool:
-        is_needed = mark.has_no_traffic or mark.reason is Reason.ASKED
-        return mark.reason is None or (is_needed and mark.key in keys)
+    def is_kept(record: DisruptionRecord) -> bool:
+        is_needed = record.has_no_traffic or record.reason is Reason.ASKED
+        return record.reason is None or (is_needed and record.key in keys)
 
-    return {one.key: one if is_kept(one) else None for one in marks}
+    return {one.key: one if is_kept(one) else None for one in records}
 
 
-def _all_marks(outcomes: Outcomes) -> list[Mark]:
-    """Return the marks in the order of the tag, then the new ones.
+def _all_records(outcomes: Outcomes) -> list[DisruptionRecord]:
+    """Return the records in the order of the tag, then the new ones.
 
     VMs that have failed or are being deleted keep what must not be lost if they come back.
     """
@@ -223,21 +244,21 @@ def _all_marks(outcomes: Outcomes) -> list[Mark]:
     found = _of_other_vms(context)
     deleted = {one.name for one in outcomes.draft.deleted}
     failed = {one.name for one in context.by_phase.failed}
-    for name, mark in present_marks(context).items():
+    for name, record in present_records(context).items():
         is_kept = (
-            mark.has_no_traffic
+            record.has_no_traffic
             or name in deleted
-            or (mark.reason is Reason.ASKED and name in failed)
+            or (record.reason is Reason.ASKED and name in failed)
         )
-        found[mark.key] = mark if is_kept else None
+        found[record.key] = record if is_kept else None
     keys = {
         one.name: key_of(one)
         for one in context.observed.owned
-        if one.name in outcomes.marks and one.name in context.marks
+        if one.name in outcomes.disruption_records and one.name in context.disruption_records
     }
-    for name, new in outcomes.marks.items():
+    for name, new in outcomes.disruption_records.items():
         if new is not None:
             found[new.key] = new
         elif name in keys:
             found[keys[name]] = None
-    return [mark for mark in found.values() if mark]
+    return [record for record in found.values() if record]
