@@ -69,7 +69,7 @@ def _no_suggestion() -> None:
 class Services:
     """Without ``hooks``, none is called. Without ``templates``, only this process remembers earlier ones.
 
-    Only a daemon has ``samples``. Without them, pools with ``autoscale`` keep the count in the tag of their scale set.
+    Only a daemon has ``samples``. Without them, pools with ``autoscale`` keep the count in ``evenkeel-replicas``.
     ``suggested_wait`` returns the ``Retry-After`` of the last change that the cloud has accepted, if it sends one.
     Without ``costs``, there are no budgets and no paid sizes.
     Without ``waves``, fleets roll out independently. Without ``image_versions``, each pass reads those that it needs.

@@ -44,7 +44,7 @@ class Naming:
 
     @property
     def record(self) -> str:
-        """The value of the tag of the scale set: both patterns."""
+        """The value of ``evenkeel-naming``: both patterns."""
         return f"{self.prefix}-{SERIAL} {self.host}".strip()
 
     def host_name(self, serial: int, slot: str = "") -> str:

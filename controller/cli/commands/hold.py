@@ -45,7 +45,7 @@ _LAST_YEAR = 9000
 def _read_end(
     _context: click.Context, _parameter: click.Parameter, given: str | None
 ) -> datetime | None:
-    """Return the time of ``--until``, as in the tag: a date is included, and a time without a zone is UTC."""
+    """Return the time of ``--until``, as in ``evenkeel-hold``: a date is included, and a time without a zone is UTC."""
     if given is None:
         return None
     text = given.strip()

@@ -1,4 +1,4 @@
-"""The commands ``hold`` and ``release``: set or remove the tag that keeps a VM from being deleted or changed."""
+"""The commands ``hold`` and ``release``: set or remove ``evenkeel-hold``, which keeps a VM from being deleted or changed."""
 
 from __future__ import annotations
 

@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 WHO_ACTS = "The daemon starts within a minute. Without a daemon, run evenkeel reconcile with --until-converged."
 
 _SPARE = 48
-"""Characters of the tag that requests leave free. A disruption record grows when its turn comes, and repairs need records, too."""
+"""Characters of ``evenkeel-leaving`` that requests leave free.
+
+A disruption record grows when its turn comes, and repairs need records, too.
+"""
 
 
 def find_member(
@@ -63,7 +66,7 @@ def find_member(
 
 
 def has_room(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> bool:
-    """Whether the tag has room for these disruption records, also when the work on their VMs advances."""
+    """Whether ``evenkeel-leaving`` has room for these disruption records, also when the work on their VMs advances."""
     members = {disruption_records.key_of(one): one for one in context.observed.owned}
 
     def length(record: DisruptionRecord) -> int:
@@ -80,7 +83,7 @@ def has_room(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> bo
 
 
 def records_value(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> dict[str, str]:
-    """Return the tag with these disruption records. Raises ``CommandError`` if it has no room for them."""
+    """Return the tag ``evenkeel-leaving`` with these disruption records. Raises ``CommandError`` if it has no room for them."""
     if not has_room(context, wanted):
         raise CommandError(
             f"too many instances of {context.fleet.title} have requests: the tag {LEAVING} is full",
@@ -92,7 +95,7 @@ def records_value(context: PlanningContext, wanted: Sequence[DisruptionRecord]) 
 def with_record(
     context: PlanningContext, member: Member, record: DisruptionRecord | None
 ) -> dict[str, str]:
-    """Return the tag with another disruption record in place of that of a VM, or without it."""
+    """Return the tag ``evenkeel-leaving`` with another disruption record in place of that of a VM, or without it."""
     key = disruption_records.key_of(member)
     found = (
         record if one.key == key else one

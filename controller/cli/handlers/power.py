@@ -191,7 +191,10 @@ def _decide(
 def _records_now(
     context: PlanningContext, member: Member, action: Action
 ) -> tuple[DisruptionRecord, ...]:
-    """Return the disruption records for work that begins at once. A drain keeps a person's stop, so that repair does not start the VM later."""
+    """Return the disruption records for work that begins at once.
+
+    A drain keeps a person's stop, so that repair does not start the VM later.
+    """
     record = context.disruption_records.get(member.name)
     if (
         action is not Action.DRAIN

@@ -84,7 +84,7 @@ def _new_values(context: PlanningContext, action: Command, pool: str | None) -> 
 
 
 def _new_value(context: PlanningContext, action: Command, pool: str | None) -> str:
-    """Return the value of the tag after a command. Raises ``CommandError`` if it is not possible."""
+    """Return the value of ``evenkeel-rollout`` after a command. Raises ``CommandError`` if it is not possible."""
     title = context.fleet.title
     if context.fleet.absent:
         raise CommandError(f"fleet {title} has no rollouts, because its spec has state: Absent")

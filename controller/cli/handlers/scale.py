@@ -1,4 +1,4 @@
-"""The command ``scale``: an override in the tag of the scale set, or an edit of ``replicas``."""
+"""The command ``scale``: an override in ``evenkeel-replicas``, or an edit of ``replicas``."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def _override(request: ScaleRequest, now: datetime) -> Override | None:
 def _new_tags(
     request: ScaleRequest, context: PlanningContext, name: str, override: Override | None
 ) -> dict[str, str]:
-    """Return the new value of the tag. Raises ``CommandError`` if the override is not possible, or not confirmed."""
+    """Return the new value of ``evenkeel-replicas``. Raises ``CommandError`` if the override is not possible, or not confirmed."""
     pool, subject = _pool(context, name), _subject(context.fleet, name)
     if override is None:
         return (

@@ -132,14 +132,17 @@ def _with_all(one: PoolCount, existing: int) -> PoolCount:
 
 
 def stored_text(observed: Observed) -> str:
-    """Return the value of the tag, or the one that the daemon has just decided."""
+    """Return the value of ``evenkeel-replicas``, or the one that the daemon has just decided."""
     if observed.decided_counts is not None:
         return observed.decided_counts
     return tag_values.read(observed, tags.REPLICAS)
 
 
 def tag_value(fleet: Fleet, observed: Observed, counts: Mapping[str, PoolCount]) -> str:
-    """Return the value of the tag for entries by pool name. A removed pool keeps its entry while it has VMs: it may come back."""
+    """Return the value of ``evenkeel-replicas`` for entries by pool name.
+
+    A removed pool keeps its entry while it has VMs: it may come back.
+    """
     entries = {key_of_pool(name): one for name, one in counts.items()}
     if text := stored_text(observed):
         names = {one.pool or "" for one in observed.owned} - {pool.name for pool in fleet.pools}
@@ -149,7 +152,7 @@ def tag_value(fleet: Fleet, observed: Observed, counts: Mapping[str, PoolCount])
 
 
 def formatted(fleet: Fleet, observed: Observed, entries: Mapping[str, PoolCount]) -> str:
-    """Return the value of the tag for entries by the digest of the pool's name, in as many parts as there is room for."""
+    """Return the value of ``evenkeel-replicas`` for entries by the digest of the pool's name, in as many parts as there is room for."""
     return format_counts(entries, max(1, min(tag_values.MAX_PARTS, free_tags(fleet, observed))))
 
 
@@ -271,7 +274,8 @@ def _autoscaled(
     found = stored or PoolCount(State(existing), existing)
     additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(found.highest)
     if existing > found.highest + rules.warm_members + additional:
-        # The tag is from an earlier time: a tool has restored it, or a version that does not know it has scaled the fleet.
+        # The tag ``evenkeel-replicas`` is from an earlier time: a tool has restored it, or a version that does not know it has
+        # scaled the fleet.
         found = _with_all(found, existing)
     state = replace(found.state, spec_replicas=None)
     found = replace(found, state=state, has_warm_pool=rules.warm_members > 0)

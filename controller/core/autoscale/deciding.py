@@ -44,7 +44,7 @@ _LONGEST_GAP = timedelta(minutes=6)
 
 @dataclass(frozen=True, slots=True)
 class Decided:
-    """The value of the tag with the counts, what to remember, and the decisions by pool name."""
+    """The value of ``evenkeel-replicas``, what to remember, and the decisions by pool name."""
 
     tag_value: str
     remembered: ScalingMemory

@@ -1,4 +1,4 @@
-"""A person's override of the count of a pool: whether it is possible, and the tag that records it."""
+"""A person's override of the count of a pool: whether it is possible, and its entry in ``evenkeel-replicas``."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def override_of(context: PlanningContext, pool: Pool) -> Override | None:
 def with_override(
     context: PlanningContext, pool: Pool, override: Override | None
 ) -> dict[str, str]:
-    """Return the new value of the tag by its name. None cancels the override. The entries of other pools stay as they are."""
+    """Return the tag ``evenkeel-replicas`` with its new value. None cancels the override. The entries of other pools stay as they are."""
     fleet, observed, key = context.fleet, context.observed, key_of_pool(pool.name)
     stored, is_foreign = _stored(context), _has_other_spec(context)
     existing = counts.count_members(fleet, observed)[pool.name]

@@ -46,7 +46,7 @@ def _for_lower_counts(context: PlanningContext, draft: PlanDraft) -> int:
 
 
 def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], ...]:
-    """Return the name and new value of the tag with the counts; nothing if it stays as it is."""
+    """Return the name and new value of ``evenkeel-replicas``; nothing if it stays as it is."""
     fleet, observed = context.fleet, context.observed
     if plan.is_managed_elsewhere or is_observe_only(fleet) or fleet.absent:
         return ()

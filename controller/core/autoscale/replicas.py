@@ -84,7 +84,7 @@ def _startup(startups: Sequence[timedelta]) -> Startup:
 
 
 def parse_counts(value: str) -> dict[str, PoolCount]:
-    """Parse the tag. The keys are digests of pool names."""
+    """Parse ``evenkeel-replicas``. The keys are digests of pool names."""
     entries = value.split()
     overrides = {one[1]: _override(one) for one in map(_OVERRIDE.fullmatch, entries) if one}
     return {
@@ -129,7 +129,7 @@ def _time(text: str) -> datetime | None:
 
 
 def format_counts(counts: Mapping[str, PoolCount], parts: int = tag_values.MAX_PARTS) -> str:
-    """Return the value of the tag. If it would need more than ``parts`` tags, fewer start-up times are kept."""
+    """Return the value of ``evenkeel-replicas``. If it would need more than ``parts`` tags, fewer start-up times are kept."""
     text = ""
     for kept in (KEPT_STARTUPS, 10, 5, 0):
         text = " ".join(_entries(key, one, kept) for key, one in counts.items())
@@ -170,7 +170,7 @@ def _format_override(key: str, one: Override) -> str:
 
 
 def stored_length(text: str) -> int:
-    """Return how many characters a text has in the tag."""
+    """Return how many characters a text has in ``evenkeel-replicas``."""
     return len(_escape(text))
 
 

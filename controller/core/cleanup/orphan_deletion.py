@@ -1,8 +1,8 @@
 """Decides which orphaned resources are deleted, and when.
 
-A resource that Azure should have deleted with its VM is first marked with a tag that holds the time and the VM. It is
-deleted 30 minutes later if it is still unused. The tag is the only lasting record: without it the resource is kept. A
-hold or a lock keeps it, too. What may have been detached on purpose is only reported.
+A resource that Azure should have deleted with its VM is first marked with the tag ``evenkeel-left-over-since``, which holds the
+time and the VM. It is deleted 30 minutes later if it is still unused. The tag is the only lasting record: without it the resource
+is kept. A hold or a lock keeps it, too. What may have been detached on purpose is only reported.
 """
 
 from __future__ import annotations

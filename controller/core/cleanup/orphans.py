@@ -229,7 +229,7 @@ def find_orphans(
 
 
 def _has_our_tag(fleet: Fleet, resource: OrphanedResource) -> bool:
-    """Whether the owner tag permits deleting a resource. A user may have removed or changed it to keep the resource.
+    """Whether ``evenkeel-owner`` permits deleting a resource. A user may have removed or changed it to keep the resource.
 
     Only disks get the tag when they are created.
     """

@@ -67,7 +67,7 @@ def known(fleet: Fleet, observed: Observed, kind: str) -> dict[str, str]:
 
 
 def fitting(fleet: Fleet, ids: Iterable[str]) -> dict[str, str]:
-    """Return the entry of each of the first ids for which the tag has room."""
+    """Return the entry of each of the first ids for which ``evenkeel-companions`` has room."""
     entries: dict[str, str] = {}
     for one in ids:
         _, _, subscription, _, group, *_, name = one.split("/")

@@ -19,7 +19,10 @@ if TYPE_CHECKING:
 
 @dataclass
 class Work:
-    """One fleet with its plan so far. ``usable`` are the rules and vaults that fit into the tag, ``finished`` those to remove from it."""
+    """One fleet with its plan so far.
+
+    ``usable`` are the rules and vaults that fit into ``evenkeel-companions``, ``finished`` those to remove from it.
+    """
 
     fleet: Fleet
     observed: Observed

@@ -152,7 +152,7 @@ def with_records(found: Mapping[str, str], plan: Plan) -> dict[str, str]:
 
 
 def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
-    """Add the records, and remove the tag of unavailable sizes if it is empty. Empty tags of the spec stay.
+    """Add the records, and remove ``evenkeel-scarcity`` (the unavailable sizes) if it is empty. Empty tags of the spec stay.
 
     If there are more tags than Azure allows, those are left out that only save requests.
     """

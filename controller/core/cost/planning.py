@@ -132,7 +132,7 @@ def update_record(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def new_record(context: PlanningContext, draft: PlanDraft) -> str:
-    """Return the value of the tag after a plan."""
+    """Return the value of ``evenkeel-cost`` after a plan."""
     if not _fleet(context).terms.facts.limits:
         return ""
     return format_record(allowance_after(context, draft).allowed)

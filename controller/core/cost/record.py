@@ -32,7 +32,7 @@ def in_pool(pool: str, vm: PricedVm) -> PoolVm:
 
 
 def parse_record(text: str) -> Counter[PoolVm]:
-    """Parse the value of the tag. Invalid entries are ignored."""
+    """Parse the value of ``evenkeel-cost``. Invalid entries are ignored."""
     found: Counter[PoolVm] = Counter()
     for entry in filter(None, map(_ENTRY.fullmatch, text.split())):
         priority = Priority.SPOT if entry[3] == "s" else Priority.REGULAR
@@ -41,7 +41,7 @@ def parse_record(text: str) -> Counter[PoolVm]:
 
 
 def format_record(allowed: Mapping[PoolVm, int]) -> str:
-    """Return the value of the tag. VMs that it has no room for count only while they exist."""
+    """Return the value of ``evenkeel-cost``. VMs that it has no room for count only while they exist."""
     text = " ".join(
         f"{pool}/{vm.size}/{'s' if vm.priority is Priority.SPOT else 'r'}{'w' * vm.is_windows}={count}"
         for (pool, vm), count in sorted(allowed.items())

@@ -104,7 +104,7 @@ class DisruptionRecord:
 
     @property
     def text(self) -> str:
-        """The entry in the tag."""
+        """The entry in ``evenkeel-leaving``."""
         if self.reason is None:
             return self.unknown
         letter, action = _LETTERS[self.reason], _LETTERS[self.action]
@@ -185,7 +185,7 @@ def key_of(member: Member) -> str:
 
 @lru_cache(maxsize=64)
 def parse_records(value: str | None) -> tuple[DisruptionRecord, ...]:
-    """Parse the tag. Entries that no version can have written are left out."""
+    """Parse ``evenkeel-leaving``. Entries that no version can have written are left out."""
     found: dict[str, DisruptionRecord] = {}
     for entry in filter(None, map(_ENTRY.fullmatch, (value or "").split())):
         key = str(int(entry["serial"])) if entry["serial"] else entry["name"].lower()
@@ -212,7 +212,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
 
 
 def format_records(records: Iterable[DisruptionRecord]) -> str:
-    """Return the value of the tag; empty without records."""
+    """Return the value of ``evenkeel-leaving``; empty without records."""
     return " ".join(record.text for record in records)
 
 
@@ -230,7 +230,7 @@ def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
 
 
 def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:
-    """Return the records of the managed VMs that exist, by the name of the VM, in the order of the tag.
+    """Return the records of the managed VMs that exist, by the name of the VM, in the order of ``evenkeel-leaving``.
 
     If the scale set has lost its tags, each VM without traffic gets a record that undoes its drain.
     """
@@ -317,7 +317,7 @@ def withdrawn(plan: Plan, fresh: Observed) -> frozenset[str]:
 
 
 def with_progress(value: str, sent: Iterable[Member]) -> str:
-    """Return the value of the tag after Azure has accepted one more request of the change in place of these VMs."""
+    """Return the value of ``evenkeel-leaving`` after Azure has accepted one more request of the change in place of these VMs."""
     keys = {key_of(one) for one in sent}
     return format_records(
         replace(record, sent=record.sent + 1) if record.key in keys else record

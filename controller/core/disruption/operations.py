@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from controller.spec.values import FleetOperation
 
 MAX_PASSED = 20
-"""How many VMs can be passed over at a time. The tag has to list them."""
+"""How many VMs can be passed over at a time. The tag ``evenkeel-operation`` has to list them."""
 
 _LATER = Blocked(Prevented.BUDGET, "VMs with a lower number come first")
 _TOO_MANY = Blocked(
@@ -174,7 +174,7 @@ def _next_operations(context: PlanningContext) -> Sequence[tuple[Member, FleetOp
 
 
 def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
-    """Return the value of the tag after the plan has requested the next operation of these VMs."""
+    """Return the value of ``evenkeel-operation`` after the plan has requested the next operation of these VMs."""
     entries = dict(_reach(context))
     for operation in context.fleet.operations:
         key = key_of_operation(operation)

@@ -54,17 +54,17 @@ class Reach:
 
 
 def key_of_operation(operation: FleetOperation) -> str:
-    """Identify an operation in the tag."""
+    """Identify an operation in ``evenkeel-operation``."""
     return hashlib.sha256(operation.id.encode()).hexdigest()[:6]
 
 
 def read_operations(observed: Observed) -> dict[str, Reach]:
-    """Read the tag of the scale set."""
+    """Read ``evenkeel-operation``."""
     return parse_operations(tag_values.read(observed, OPERATIONS))
 
 
 def parse_operations(value: str) -> dict[str, Reach]:
-    """Parse the tag. Invalid entries are left out."""
+    """Parse ``evenkeel-operation``. Invalid entries are left out."""
     entries = filter(None, map(_ENTRY.fullmatch, value.split()))
     return {
         entry[1]: Reach(
@@ -77,7 +77,7 @@ def parse_operations(value: str) -> dict[str, Reach]:
 
 
 def format_operations(entries: Mapping[str, Reach]) -> str:
-    """Return the value of the tag, without the last entries if it has no room for them."""
+    """Return the value of ``evenkeel-operation``, without the last entries if it has no room for them."""
     texts = (
         key
         if one.is_complete

@@ -35,7 +35,7 @@ _Periods = tuple[tuple[datetime, int], ...]
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """The content of the tag.
+    """The content of ``evenkeel-disruptions``.
 
     Attributes:
         periods: How many VMs were marked on schedule in each period of the last hour.
@@ -58,7 +58,7 @@ class Pace:
 
     @property
     def text(self) -> str:
-        """The value of the tag."""
+        """The value of ``evenkeel-disruptions``."""
         entries = [f"{tag_values.format_time(end)}:{number}" for end, number in self.periods]
         refusal = [f"!{tag_values.format_time(self.refused_at)}"] if self.refused_at else []
         down = (f"?{serial}:{tag_values.format_time(since)}" for serial, since in self.not_serving)
@@ -96,7 +96,7 @@ def _last_hour(pattern: re.Pattern[str], entries: list[str], now: datetime) -> _
 
 
 def read_pace(observed: Observed) -> Pace:
-    """Read the tag, without periods that ended more than an hour ago."""
+    """Read ``evenkeel-disruptions``, without periods that ended more than an hour ago."""
     now, entries = observed.observed_at, tag_values.read(observed, DISRUPTIONS).split()
     if not entries:
         return Pace()

@@ -36,13 +36,13 @@ class Entry:
 
     @property
     def text(self) -> str:
-        """The entry in the tag."""
+        """The entry in ``evenkeel-quarantine``."""
         sign = "?" if self.is_draining else "@"
         return f"{self.key}{sign}{tag_values.format_time(self.until)}{'f' * self.has_failed}"
 
 
 def parse_entries(value: str) -> dict[str, Entry]:
-    """Parse the tag, by serial number. Invalid entries are left out."""
+    """Parse ``evenkeel-quarantine``, by serial number. Invalid entries are left out."""
     return {
         one[1]: Entry(one[1], until, one[2] == "?", bool(one[4]))
         for one in map(_ENTRY.fullmatch, value.split())
@@ -56,5 +56,5 @@ def read_entries(observed: Observed) -> dict[str, Entry]:
 
 
 def format_entries(entries: Iterable[Entry]) -> str:
-    """Return the value of the tag; empty without entries."""
+    """Return the value of ``evenkeel-quarantine``; empty without entries."""
     return " ".join(one.text for one in entries)

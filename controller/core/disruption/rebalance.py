@@ -78,7 +78,7 @@ def _continued(
     every = [one for one, _ in marked]
     pool = context.pools[every[0].name]
     lacking = pool.replicas - len(members.active(context, pool)) + len(every)
-    # Without a surplus, the tag of a VM is from an earlier replacement that was not completed.
+    # Without a surplus, the tag ``evenkeel-replaces`` of a VM is from an earlier replacement that was not completed.
     successors = context.by_phase.active if lacking < len(every) else ()
     succeeded = {one.instance.tags.get(REPLACES) for one in successors}
     cells = _trial(context, pool, every) if lacking > 0 else []

@@ -1,4 +1,4 @@
-"""Decides about the records on which no work continues, and returns all of them to the tag."""
+"""Decides about the records on which no work continues, and returns all of them to ``evenkeel-leaving``."""
 
 from __future__ import annotations
 
@@ -236,7 +236,7 @@ def _of_other_vms(context: PlanningContext) -> dict[str, DisruptionRecord | None
 
 
 def _all_records(outcomes: Outcomes) -> list[DisruptionRecord]:
-    """Return the records in the order of the tag, then the new ones.
+    """Return the records in the order of ``evenkeel-leaving``, then the new ones.
 
     VMs that have failed or are being deleted keep what must not be lost if they come back.
     """

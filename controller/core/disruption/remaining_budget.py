@@ -190,7 +190,7 @@ class RemainingBudget:
         length = full_length(context, one.member, one.action) - (
             len(before.text) + 1 if before else 0
         )
-        # The parts of the tag have some room to spare, so that one VM can always begin.
+        # The parts of ``evenkeel-leaving`` have some room to spare, so that one VM can always begin.
         if length > self._characters and self._left[None] < fleet_budget(context.fleet).total:
             return _NO_ROOM
         if limited := self._per_hour(one):

@@ -91,7 +91,7 @@ def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str 
 
 
 class _Drainer:
-    """Drains as many VMs as the tag has room for."""
+    """Drains as many VMs as ``evenkeel-leaving`` has room for."""
 
     def __init__(self, outcomes: Outcomes, short: Collection[str | None]) -> None:
         context = outcomes.context

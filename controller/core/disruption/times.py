@@ -31,7 +31,7 @@ _DOWN = frozenset({*UNHEALTHY_PHASES, Phase.STOPPED})
 def new_tag_value(
     context: PlanningContext, marked: int, records: Sequence[DisruptionRecord]
 ) -> str:
-    """Return the value of the tag after a plan has marked this many VMs on schedule, and has left these records."""
+    """Return the value of ``evenkeel-disruptions`` after a plan has marked this many VMs on schedule, and has left these records."""
     pace, wanted = read_pace(context.observed), context.fleet.rebalance
     not_serving = _not_serving(context, dict(pace.not_serving))
     recovered = tuple(sorted(outage.recoveries(context).items()))

@@ -1,4 +1,4 @@
-"""The guard's rules for a quorum with an ``admit`` hook. It reads the tag with the admitted voters on its own."""
+"""The guard's rules for a quorum with an ``admit`` hook. It reads ``evenkeel-admitted`` on its own."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def check(proposal: Proposal) -> Iterator[str]:
 
 
 def check_confirmed(proposal: Proposal) -> Iterator[str]:
-    """A voter is taken out of service only if the hook has answered in this pass. The tag alone may be outdated."""
+    """A voter is taken out of service only if the hook has answered in this pass. The tag ``evenkeel-admitted`` alone may be outdated."""
     yield from unconfirmed(proposal.plan, proposal.memory, proposal.now)
 
 

@@ -149,7 +149,7 @@ def _is_active(member: Member, before: Mapping[str, str]) -> bool:
 
 
 def _entries(observed: Observed, plan: Plan) -> tuple[dict[str, str], dict[str, str]]:
-    """Return what follows each serial number in the tag, before and after the plan."""
+    """Return what follows each serial number in ``evenkeel-warm``, before and after the plan."""
     found = observed.scale_set.tags if observed.scale_set else {}
     stored = " ".join(text for name, text in found.items() if name.startswith(_TAG))
     before, after = (

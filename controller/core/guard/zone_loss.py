@@ -53,7 +53,7 @@ def surplus(fleet: Fleet, observed: Observed, plan: Plan) -> Counter[str]:
     named = {name: one.instance.tags.get(_TAG) for name, one in sorted(members.items())}
     last = {old: new for new, old in named.items()}
     names.update(new for new, old in named.items() if old and last[old] != new)
-    # A VM without the tag of a pool of the spec is not counted for any, unless there is only one.
+    # A VM whose ``evenkeel-pool`` names no pool of the spec is not counted for any, unless there is only one.
     only = fleet.pools[0].name if len(fleet.pools) == 1 else None
     found = (members[name] for name in names)
     return Counter((one.pool or "") if only is None else only for one in found)

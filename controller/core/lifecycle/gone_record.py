@@ -45,7 +45,7 @@ class GoneRecord:
 
 
 def parse_record(text: str, end: int) -> GoneRecord | None:
-    """Parse the tag; None if it is missing or invalid. No VM has had a serial number from ``end`` on."""
+    """Parse ``evenkeel-gone``; None if it is missing or invalid. No VM has had a serial number from ``end`` on."""
     first, *words = text.split() or [""]
     if not (head := _HEAD.fullmatch(first)):
         return None
@@ -62,7 +62,7 @@ def parse_record(text: str, end: int) -> GoneRecord | None:
 
 
 def format_record(record: GoneRecord, end: int) -> str:
-    """Return the value of the tag. Names for which even four tags have no room are left out."""
+    """Return the value of ``evenkeel-gone``. Names for which even four tags have no room are left out."""
     numbers: defaultdict[str, list[int]] = defaultdict(list)
     others: list[str] = []
     for name in sorted(record.names):

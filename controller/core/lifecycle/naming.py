@@ -129,7 +129,7 @@ def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
 
 
 def reserve(context: PlanningContext, creates: Sequence[Create]) -> Reservation:
-    """Return the serial numbers to write into the tag before the creations are sent."""
+    """Return the serial numbers to write into ``evenkeel-serials`` before the creations are sent."""
     tag = context.open_serials.serials
     new = [int(create.instance.rpartition("-")[2]) for create in creates if not create.retry]
     floor_to = tag.next if context.open_serials.can_close else tag.floor
@@ -155,7 +155,7 @@ def _is_unrecorded(context: PlanningContext, retries: Sequence[Create]) -> bool:
     observed, now = context.observed, context.now
     recorded = serials.last_requested(observed, now)
     is_old = serials.late_requests_until(observed, now) is None
-    # Without names in the tag, all open numbers were requested.
+    # Without names in ``evenkeel-requested``, all open numbers were requested.
     return any(
         is_old or (bool(recorded) and serial_of(one.instance) not in recorded) for one in retries
     )

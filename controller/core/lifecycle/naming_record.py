@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def tag(fleet: Fleet) -> dict[str, str]:
-    """Return the tag that records the names. A fleet with the usual ones has none."""
+    """Return the tag ``evenkeel-naming``, which records the names. A fleet with the usual ones has none."""
     return {tags.NAMING: fleet.naming.record} if fleet.naming else {}
 
 

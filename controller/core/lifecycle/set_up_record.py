@@ -32,7 +32,7 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     needs_update = has_news and not is_installing
 
     is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
-    # Without the tag, nothing would show after its removal that an extension had failed.
+    # Without ``evenkeel-set-up``, nothing would show after its removal that an extension had failed.
     has_failure = any(has_failed_extension(vm.instance) for vm in created)
     needs_first_value = _is_missing(context) and (is_creating or has_failure)
 

@@ -92,7 +92,7 @@ def read_record(observed: Observed, migration: Migration | None = None) -> Recor
 
 
 def format_record(record: Record) -> str:
-    """Return the value of the tag."""
+    """Return the value of ``evenkeel-migration``."""
     flags = "p" * record.is_probed + ("u" if record.is_undone else "d" * record.is_done)
     head = f"{record.source}/{record.old}/{record.new}/{record.on}/{flags}{_at(record.last_begun)}"
     head += "" if record.worth is None else f"+{record.worth}"
@@ -107,7 +107,10 @@ def read_kept(observed: Observed) -> int:
 
 
 def with_kept(observed: Observed, count: int) -> str:
-    """Return the value of the tag with this number. The record of another old set stays, because the new id may be a typo."""
+    """Return the value of ``evenkeel-migration`` with this number.
+
+    The record of another old set stays, because the new id may be a typo.
+    """
     others = (
         one for one in tag_values.read(observed, MIGRATION).split() if not _KEPT.fullmatch(one)
     )

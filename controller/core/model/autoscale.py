@@ -47,7 +47,7 @@ class Peak(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class State:
-    """What is stored about a pool in the tag of the scale set.
+    """What is stored about a pool in ``evenkeel-replicas``.
 
     ``since`` is when ``count`` was set; None if nothing is stored yet, and ``count`` is the number of members.
     There is no scale-in before ``kept_until``. ``peaks``, at most two, limit the speed of a scale-in.

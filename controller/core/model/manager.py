@@ -84,7 +84,7 @@ def parse(value: str | None) -> ManagerRecord | None:
 
 
 def format_record(record: ManagerRecord) -> str:
-    """Return the value of the tag. The oldest specs are left out if it would be too long."""
+    """Return the value of ``evenkeel-manager``. The oldest specs are left out if it would be too long."""
     host, revision = (text.replace(";", " ") for text in (record.host, record.revision))
     times = (one.isoformat(timespec="seconds") for one in (record.since, record.until))
     start = f"{record.controller};{host[:_LONGEST_HOST].replace(_EARLIER, ' ')}"
@@ -100,7 +100,7 @@ def spec_of(fleet: Fleet) -> str:
 
 
 def new_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, str]:
-    """Return the tag to write; empty if the present one is still good.
+    """Return the tag ``evenkeel-manager`` to write; empty if the present one is still good.
 
     Controllers with the same spec do not replace each other's records, because they would do so in every pass.
     """
@@ -168,7 +168,7 @@ def without_record(fleet: Fleet, found: Mapping[str, str]) -> dict[str, str] | N
     """Return the tags after this controller has stopped; None if they stay the same.
 
     With shared leases, another process of the same controller may continue with an older copy of the specs. So the
-    record of a new spec is valid until all copies should be up to date. The tag stays even then, because it shows a
+    record of a new spec is valid until all copies should be up to date. The tag ``evenkeel-manager`` stays even then, because it shows a
     process that it has missed an edit.
     """
     own, record = fleet.controller, parse(found.get(MANAGER))

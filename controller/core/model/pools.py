@@ -128,7 +128,7 @@ class _Assignment:
 
 
 def _is_free(member: Member) -> bool:
-    """Whether a VM was never in a pool of this fleet. The tag of a VM that is only adopted now means nothing."""
+    """Whether a VM was never in a pool of this fleet. The tag ``evenkeel-pool`` of a VM that is only adopted now means nothing."""
     return not (member.pool and member.owned)
 
 

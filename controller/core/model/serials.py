@@ -41,7 +41,7 @@ class OpenSerials:
 
     Attributes:
         prefix: The fleet name under which they were reserved.
-        serials: The numbers of the tag.
+        serials: The numbers of ``evenkeel-serials``.
         missing: Open numbers without a VM. Their creation may be requested again.
         unlisted: Open numbers whose VM exists but is not in the list yet.
         late_retries_until: Until when a second request for one of them may arrive; None if there is none.
@@ -92,7 +92,7 @@ def serial_of(name: str) -> int | None:
 
 
 def read_open_serials(fleet: Fleet, observed: Observed) -> OpenSerials:
-    """Read the open numbers from the tag. Without the tag none is open, and the next is above all VM names.
+    """Read the open numbers from ``evenkeel-serials``. Without the tag none is open, and the next is above all VM names.
 
     If the fleet was renamed in its spec, open numbers keep the old name as their prefix.
     """
@@ -206,7 +206,7 @@ def next_serial(names: Iterable[str]) -> int:
 
 
 def _current_serials(fleet: Fleet, observed: Observed) -> Serials:
-    """Return the numbers of the tag. If none is open, ``next`` is raised above the numbers of all managed VMs."""
+    """Return the numbers of ``evenkeel-serials``. If none is open, ``next`` is raised above the numbers of all managed VMs."""
     serials = observed.serials
     if serials is None or not serials.is_plausible:
         return _none_open(next_serial(member.name for member in observed.members))

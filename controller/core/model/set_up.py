@@ -36,13 +36,13 @@ class SetUpSerials:
 
 
 def parse_set_up(value: str | None) -> SetUpSerials | None:
-    """Parse the value of the tag. Return None if it is missing or invalid."""
+    """Parse the value of ``evenkeel-set-up``. Return None if it is missing or invalid."""
     below, _, pending = (value or "").partition(";")
     return SetUpSerials(int(below), parse_ranges(pending)) if below.isdecimal() else None
 
 
 def format_set_up(below: int, pending: Collection[int]) -> str:
-    """Format the value of the tag. If not all pending numbers fit into it, ``below`` is lowered to the first that does not."""
+    """Format the value of ``evenkeel-set-up``. If not all pending numbers fit into it, ``below`` is lowered to the first that does not."""
     text = format_ranges(pending, tags.VALUE_LIMIT - len(f"{below};"))
     below = min({*pending} - parse_ranges(text), default=below)
     return f"{below};{text}" if text else f"{below}"

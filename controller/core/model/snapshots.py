@@ -62,7 +62,7 @@ def update_members(
 
 
 def parse_serials(value: str | None) -> Serials | None:
-    """Parse the tag value ``floor/next``. Return None if it is missing or invalid.
+    """Parse the value ``floor/next`` of ``evenkeel-serials``. Return None if it is missing or invalid.
 
     Without the tag, new numbers start above the highest one in any VM name, so no number of a visible VM is reused.
     """

@@ -120,7 +120,7 @@ class Tag:
 
 @dataclass(frozen=True, slots=True)
 class MarkSet:
-    """Add the tombstone tag to the scale set, or remove it. The tag gets the time when it is written."""
+    """Add ``evenkeel-tombstone`` to the scale set, or remove it. The tag gets the time when it is written."""
 
     reason: Reason
     why: str
@@ -271,7 +271,7 @@ class Approval:
 
 @dataclass(frozen=True, slots=True)
 class Reservation:
-    """The serial numbers in the tag of the scale set, and those to write before VMs are created.
+    """The serial numbers in ``evenkeel-serials``, and those to write before VMs are created.
 
     Attributes:
         floor: The current floor: numbers from it on are open.
@@ -280,8 +280,8 @@ class Reservation:
         reserve_to: The new next number.
         retried: Whether a creation is repeated while an earlier request for the same name may arrive.
         late: Whether numbers are open only because such a request may arrive.
-        unrecorded: Whether open numbers are requested that the tag does not name as the latest requested ones. After a crash,
-            the next process would try other numbers first.
+        unrecorded: Whether open numbers are requested that ``evenkeel-requested`` does not name as the latest ones.
+            After a crash, the next process would try other numbers first.
     """
 
     floor: int
@@ -294,12 +294,12 @@ class Reservation:
 
     @property
     def needed(self) -> bool:
-        """Whether the tag must be written before the creations."""
+        """Whether ``evenkeel-serials`` or the tags of repeated requests must be written before the creations."""
         return self.reserve_to > self.next or self.retried or self.unrecorded
 
     @property
     def open(self) -> bool:
-        """Whether the tag has open numbers."""
+        """Whether ``evenkeel-serials`` has open numbers."""
         return self.floor < self.next
 
 

@@ -119,7 +119,7 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
 
     Several creations that were requested before the first of them failed count as one failure.
     """
-    # Rounded up to what the tag stores, so that no failure counts twice.
+    # Rounded up to what ``evenkeel-scarcity`` stores, so that no failure counts twice.
     failed_at = datetime.fromtimestamp(ceil(failed.failed_at.timestamp()), UTC)
     new = _scope(replace(failed, failed_at=failed_at))
     known = next(
@@ -153,7 +153,7 @@ def _scope(failed: FailedCreation) -> UnavailableOffering:
 
 
 def _digits(fingerprint: str | None) -> str:
-    """Return the part of a template's fingerprint that is stored in the tag."""
+    """Return the part of a template's fingerprint that is stored in ``evenkeel-scarcity``."""
     return (fingerprint or "").rpartition(":")[2][:8]
 
 

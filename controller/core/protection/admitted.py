@@ -52,7 +52,7 @@ def present_answer(context: PlanningContext, member: Member) -> HookAnswer | Non
 
 @once_per_context
 def recorded(context: PlanningContext) -> frozenset[str]:
-    """Return the names of the VMs that the tag lists."""
+    """Return the names of the VMs that ``evenkeel-admitted`` lists."""
     keys = set(tag_values.read(context.observed, tags.ADMITTED).split())
     return frozenset(one.name for one in context.observed.owned if key_of(one) in keys)
 
@@ -85,7 +85,7 @@ def lacks_majority(context: PlanningContext) -> bool:
 
 
 def new_tag_value(context: PlanningContext) -> str:
-    """Return the value of the tag after this pass. ``quietSeconds`` applies only to VMs that are not in it yet."""
+    """Return the value of ``evenkeel-admitted`` after this pass. ``quietSeconds`` applies only to VMs that are not in it yet."""
     voters = (
         one
         for one in (context.by_phase.live if context.fleet.admit_hook else ())

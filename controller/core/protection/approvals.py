@@ -46,7 +46,7 @@ _STEP = 0x9E3779B97F4B
 token: the daemon checks each token against each fleet whenever it reads the specs."""
 _STEP_INVERSE = pow(_STEP, -1, _TOKENS)
 _KEPT = 12
-"""Used tokens in the tag: as many as fit into a value."""
+"""Used tokens in ``evenkeel-approved``: as many as fit into a value."""
 
 
 class Cause(StrEnum):

@@ -127,7 +127,7 @@ def _locked(ref: ScaleSetRef, lock: Lock | None) -> DeletionBlocker | None:
 
 
 def _held(holds: Iterable[Hold | None], now: datetime) -> DeletionBlocker | None:
-    """The hold that ends last, from the tag or the spec."""
+    """The hold that ends last, from ``evenkeel-hold`` or the spec."""
     active = [hold for hold in holds if hold and (hold.until is None or hold.until > now)]
     if not active:
         return None

@@ -103,7 +103,7 @@ def all_outdated(context: PlanningContext) -> tuple[Member, ...]:
 
 
 def new_tag_value(context: PlanningContext) -> str | None:
-    """Return the new value of the tag; None if it stays as it is."""
+    """Return the new value of ``evenkeel-rollout``; None if it stays as it is."""
     if is_stopped(context):
         return None
     text = tag_value(context, advance(context).values())
@@ -111,7 +111,10 @@ def new_tag_value(context: PlanningContext) -> str | None:
 
 
 def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
-    """Return the value of the tag with these entries, and with unfinished ones whose pool or ``update`` a merge may have lost."""
+    """Return the value of ``evenkeel-rollout`` with these entries.
+
+    It keeps unfinished ones whose pool or ``update`` a merge may have lost.
+    """
     found = {one.key: one for one in entries}
     fleet = context.fleet
     pools = (

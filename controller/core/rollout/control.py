@@ -26,7 +26,7 @@ class Command(StrEnum):
 
 
 def after_command(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
-    """Return the value of the tag after a command for one pool, or for all to which it applies."""
+    """Return the value of ``evenkeel-rollout`` after a command for one pool, or for all to which it applies."""
     progress, chosen = advance.advance(context), pools_for(context, command, pool_name)
     entries = (
         _after(context, pool, progress[pool.name], command)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 def after_edits(context: PlanningContext) -> Mapping[str, Progress]:
     """Return the recorded progress of each pool, or a new rollout if it was edited since; empty if the spec wants no rollouts.
 
-    A scale set that does not exist yet has one as well: it is created with the tag, so that an edit before the second pass is
+    A scale set that does not exist yet has one as well: it is created with ``evenkeel-rollout``, so that an edit before the second pass is
     seen as one.
     """
     if not context.fleet.update.rolling:

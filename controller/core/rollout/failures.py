@@ -185,7 +185,7 @@ def _lacked_capacity(member: Member) -> bool:
 def _counted(
     context: PlanningContext, progress: Progress, new: list[Member], failed: list[Member]
 ) -> tuple[Progress, int]:
-    """Count each failed VM once, and no longer if it has recovered. Also return how many the tag has no room for."""
+    """Count each failed VM once, and no longer if it has recovered. Also return how many ``evenkeel-rollout`` has no room for."""
     recovered = {serial_of(one.name) for one in new if members.is_healthy(context, one)}
     counted = [serial for serial in progress.counted if serial not in recovered]
     count = max(0, progress.failed - (len(progress.counted) - len(counted)))

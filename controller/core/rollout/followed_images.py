@@ -212,7 +212,7 @@ def _started(
 
 
 def new_tag_value(context: PlanningContext, progress: Mapping[str, Progress]) -> str:
-    """Return the value of the tag after the rollouts have advanced."""
+    """Return the value of ``evenkeel-images`` after the rollouts have advanced."""
     by_image: dict[str, list[Pool]] = {}
     for pool in _pools(context) if progress else ():
         by_image.setdefault(image_history.image_id(pool.template), []).append(pool)

@@ -43,7 +43,7 @@ class Entry:
 
     @property
     def text(self) -> str:
-        """The entry in the tag."""
+        """The entry in ``evenkeel-images``."""
         return f"{self.image}:{self.version}{self.result}{tag_values.format_time(self.at)}"
 
 
@@ -59,7 +59,7 @@ def order(version: str) -> tuple[int, ...]:
 
 
 def parse_history(value: str, now: datetime) -> list[Entry]:
-    """Parse the tag. Invalid entries are left out."""
+    """Parse ``evenkeel-images``. Invalid entries are left out."""
     return [
         Entry(
             one[1],
@@ -73,7 +73,7 @@ def parse_history(value: str, now: datetime) -> list[Entry]:
 
 
 def format_history(entries: Iterable[Entry]) -> str:
-    """Return the value of the tag. If there is no room for all entries, the last ones are left out."""
+    """Return the value of ``evenkeel-images``. If there is no room for all entries, the last ones are left out."""
     return " ".join(tag_values.split(" ".join(one.text for one in entries))[: tag_values.MAX_PARTS])
 
 

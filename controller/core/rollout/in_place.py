@@ -1,7 +1,8 @@
 """Changes of a template that running VMs can take over: extensions and user data.
 
-First the tag of the VM gets the new fingerprint beside the old one, so that a rollback, or another edit, knows that the VM may have
-parts of both templates. Then each difference takes one request. In the end the tag gets the new fingerprint alone.
+First the tag ``evenkeel-template`` of the VM gets the new fingerprint beside the old one, so that a rollback, or another edit,
+knows that the VM may have parts of both templates. Then each difference takes one request. In the end the tag gets the new
+fingerprint alone.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ def _fixed(template: Template) -> tuple[object, ...]:
 
 
 def _changing_to(member: Member, wanted: Template) -> str:
-    """Return the value of the tag while a VM is being changed. It has at least two fingerprints, the wanted one last."""
+    """Return the value of ``evenkeel-template`` while a VM is being changed. It has at least two fingerprints, the wanted one last."""
     others = (one for one in versions.fingerprints_of(member) if one != wanted.fingerprint)
     return versions.CHANGING.join((*others, wanted.fingerprint))
 

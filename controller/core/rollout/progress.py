@@ -124,7 +124,7 @@ class Progress:
 
     @property
     def text(self) -> str:
-        """The entry in the tag."""
+        """The entry in ``evenkeel-rollout``."""
         failures = (self.failed, *self.counted) if self.failed or self.counted else ()
         fields = {
             "p": self.pause,
@@ -165,7 +165,7 @@ class Progress:
 
 
 def key_of_pool(name: str) -> str:
-    """Identify a pool in the tag."""
+    """Identify a pool in ``evenkeel-rollout``."""
     return hashlib.sha256(name.encode()).hexdigest()[:4]
 
 
@@ -175,7 +175,7 @@ def read_progress(observed: Observed) -> dict[str, Progress]:
 
 
 def parse_progress(value: str | None) -> dict[str, Progress]:
-    """Parse the tag. Invalid entries are left out, so that their pools start again in state Idle."""
+    """Parse ``evenkeel-rollout``. Invalid entries are left out, so that their pools start again in state Idle."""
     return {one.key: one for one in _entries(value or "")}
 
 
@@ -216,6 +216,6 @@ def _progress(entry: re.Match[str]) -> Progress:
 
 
 def format_progress(entries: Iterable[Progress]) -> str:
-    """Return the value of the tag. If there is no room for all pools, the last ones are only reported."""
+    """Return the value of ``evenkeel-rollout``. If there is no room for all pools, the last ones are only reported."""
     parts = tag_values.split(" ".join(entry.text for entry in entries))
     return " ".join(parts[: tag_values.MAX_PARTS])

@@ -229,7 +229,7 @@ def _next_step(context: PlanningContext, pool: Pool, progress: Progress, new: in
         return progress
     if since is None and new < needed - (needed // _SPOT_TOLERANCE if pool.spot else 0):
         return progress
-    # The tag stores minutes, and a bake time must not be cut short.
+    # The tag ``evenkeel-rollout`` stores minutes, and a bake time must not be cut short.
     start = tag_values.next_minute(context.now) if step.bake_minutes else context.now
     since = tag_values.not_later(since, context.now) or start.replace(second=0, microsecond=0)
     progress = replace(progress, serving_since=since)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from providers.base import Document
 
 CHANGING = ">"
-"""Separates fingerprints in the tag of a VM that is being changed in place. It may have parts of each template."""
+"""Separates fingerprints in the tag ``evenkeel-template`` of a VM that is being changed in place. It may have parts of each template."""
 
 _GALLERY_KEYS = ("id", "sharedGalleryImageId", "communityGalleryImageId")
 _FLOATING = re.compile(r"(.*galleries/[^/]+/images/[^/]+)(?:/versions/latest)?/?", re.IGNORECASE)

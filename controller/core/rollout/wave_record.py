@@ -48,7 +48,7 @@ class Record:
 
     @property
     def text(self) -> str:
-        """The value of the tag."""
+        """The value of ``evenkeel-wave``."""
         times = {"s": self.since, "t": self.queued_at, "d": self.done_at}
         fields = (
             self.status.value,
@@ -65,7 +65,7 @@ class Record:
 
 
 def parse_record(value: str | None, now: datetime) -> Record | None:
-    """Parse the tag; None if it is missing or invalid. Fields of newer versions are ignored."""
+    """Parse ``evenkeel-wave``; None if it is missing or invalid. Fields of newer versions are ignored."""
     status, *rest = (value or "").split(";")
     if status not in set(Status):
         return None

@@ -161,7 +161,7 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
 
 
 def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, Progress]) -> str:
-    """Return the value of the tag after the rollouts have advanced; empty for a fleet that never had one."""
+    """Return the value of ``evenkeel-wave`` after the rollouts have advanced; empty for a fleet that never had one."""
     record, stored = turn.record, stored_record(context)
     if record is None or context.observed.waves is None:
         return tag_values.read(context.observed, WAVE) if record else ""
@@ -193,7 +193,7 @@ def _has_admitted(context: PlanningContext, record: Record) -> bool:
 
 
 def promoted(context: PlanningContext, progress: Mapping[str, Progress]) -> str:
-    """Return the value of the tag with which all waiting rollouts of the fleet begin."""
+    """Return the value of ``evenkeel-wave`` with which all waiting rollouts of the fleet begin."""
     record, latest = stored_record(context), max(one.edit for one in progress.values())
     return Record(
         Status.ROLLING,

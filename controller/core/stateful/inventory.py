@@ -123,7 +123,7 @@ def obstacle(context: PlanningContext, inventory: Inventory) -> Blocked | None:
 
 
 def _of_resource(context: PlanningContext, one: SlotResource) -> Iterator[str]:
-    # One without the tag is accepted: a person has restored it from a backup.
+    # One without ``evenkeel-owner`` is accepted: a person has restored it from a backup.
     ours = tags.owner_mark(context.fleet.ref)
     if one.tags.get(tags.OWNER, ours) != ours:
         yield f"{one.name} belongs to another fleet; to use it here, remove its tag {tags.OWNER}"

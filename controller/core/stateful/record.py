@@ -30,7 +30,7 @@ _BITS = 250
 
 
 def recorded_disks(observed: Observed) -> set[DiskName]:
-    """Return the disks that the tag of the scale set names."""
+    """Return the disks that ``evenkeel-slots`` names."""
     entries = map(_ENTRY.fullmatch, tag_values.read(observed, tags.SLOTS).split())
     return {
         DiskName(Slot(one[1] or "", number), lun, int(one[4] or 0))
@@ -43,7 +43,7 @@ def recorded_disks(observed: Observed) -> set[DiskName]:
 
 
 def format_record(disks: Iterable[DiskName]) -> str:
-    """Return the value of the tag, with the highest copy of each disk."""
+    """Return the value of ``evenkeel-slots``, with the highest copy of each disk."""
     latest = {(one.slot, one.lun): one for one in sorted(disks)}
     luns: defaultdict[tuple[Slot, int], list[int]] = defaultdict(list)
     for one in latest.values():

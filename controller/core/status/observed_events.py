@@ -55,7 +55,7 @@ def rollout_events(
 ) -> Iterator[Event]:
     """One event for each rollout whose state has changed since the plan ``before``.
 
-    Without that plan, the state is compared with the tag of the scale set, so that a new process repeats no event.
+    Without that plan, the state is compared with ``evenkeel-rollout``, so that a new process repeats no event.
     """
     known = {one.pool: (one.target, one.state) for one in before.rollouts} if before else {}
     for one in plan.rollouts:

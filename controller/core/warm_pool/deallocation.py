@@ -23,7 +23,7 @@ _SOON = timedelta(minutes=1)
 
 @dataclass(frozen=True, slots=True)
 class OnlyDeallocated:
-    """Keeps the VMs running that cannot be deallocated. ``room`` is how many more the tag can list."""
+    """Keeps the VMs running that cannot be deallocated. ``room`` is how many more ``evenkeel-warm`` can list."""
 
     context: PlanningContext
     room: int

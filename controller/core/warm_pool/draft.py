@@ -62,7 +62,7 @@ class WarmPoolDraft:
 
     @property
     def room(self) -> int:
-        """How many more VMs the tag can list."""
+        """How many more VMs ``evenkeel-warm`` can list."""
         capacity = warm_pool.capacity(self.context.fleet, self.context.observed)
         return max(0, capacity - len(self.members))
 

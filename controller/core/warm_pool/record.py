@@ -57,7 +57,7 @@ class WarmEntry:
 
 
 def parse_entries(value: str) -> dict[int, WarmEntry]:
-    """Parse the tag. The keys are serial numbers."""
+    """Parse ``evenkeel-warm``. The keys are serial numbers."""
     entries: dict[int, WarmEntry] = {}
     latest = None
     for one in filter(None, map(tags.WARM_ENTRY.fullmatch, value.split())):
@@ -71,7 +71,7 @@ def parse_entries(value: str) -> dict[int, WarmEntry]:
 
 
 def format_entries(entries: Mapping[int, WarmEntry]) -> str:
-    """Return the value of the tag; empty without entries. Each time is written once, so that starting all VMs fits."""
+    """Return the value of ``evenkeel-warm``; empty without entries. Each time is written once, so that starting all VMs fits."""
     times = {
         serial: tag_values.format_time(one.started_at) if one.started_at else ""
         for serial, one in entries.items()
@@ -86,7 +86,7 @@ def format_entries(entries: Mapping[int, WarmEntry]) -> str:
 
 
 def capacity(fleet: Fleet, observed: Observed) -> int:
-    """Return how many VMs the tag has room for, whatever their stages."""
+    """Return how many VMs ``evenkeel-warm`` has room for, whatever their stages."""
     of_counts = len(tag_values.split(tag_values.read(observed, tags.REPLICAS)))
     parts = max(1, min(tag_values.MAX_PARTS, free_tags(fleet, observed) - of_counts))
     highest = (observed.serials.next if observed.serials else 0) + _LARGEST_POOL
@@ -123,7 +123,10 @@ def is_deallocated(member: Member) -> bool:
 
 
 def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
-    """If the tag is lost, take the newest deallocated VMs as the warm pool, unless a hold or a disruption record shows a person's intent."""
+    """If ``evenkeel-warm`` is lost, take the newest deallocated VMs as the warm pool.
+
+    A VM is left out if a hold or a disruption record shows a person's intent.
+    """
     is_lost = (
         observed.exists and observed.serials is None and not tag_values.read(observed, tags.WARM)
     )

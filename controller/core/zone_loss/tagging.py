@@ -1,4 +1,4 @@
-"""Keeps the tag of substitutes true: a successor inherits it, and a substitute that stays for good loses it."""
+"""Keeps the tag ``evenkeel-substitute-for`` true: a successor inherits it, and a substitute that stays for good loses it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,8 @@ def pass_on(context: PlanningContext, draft: PlanDraft) -> None:
 def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each substitute that its pool has room for, once all VMs count again.
 
-    With the tag, any later fault of the original VM would be taken for the failure of its zone, and the substitute would be deleted after it.
+    With ``evenkeel-substitute-for``, any later fault of the original VM would be taken for the failure of its zone, and the
+    substitute would be deleted after it.
     """
     back = set(_originals(context))
     # The room that lost VMs leave is theirs, also if they are in another zone.

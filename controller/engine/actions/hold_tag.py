@@ -1,4 +1,4 @@
-"""The tag that holds a VM: its text, and whose hold it would replace."""
+"""The tag ``evenkeel-hold`` of a VM: its text, and whose hold it would replace."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def hold_text(hold: Hold) -> str:
-    """Return the value of the tag."""
+    """Return the value of ``evenkeel-hold``."""
     fields = {
         "owner": hold.owner,
         "until": time_text(hold.until) if hold.until else None,
@@ -25,7 +25,7 @@ def hold_text(hold: Hold) -> str:
 
 
 def hold_problem(hold: Hold, owner: str, reason: str) -> str | None:
-    """Return why the tag does not fit or would be read as another hold. ``owner`` and ``reason`` name these inputs."""
+    """Return why ``evenkeel-hold`` does not fit or would be read as another hold. ``owner`` and ``reason`` name these inputs."""
     value = hold_text(hold)
     if not value.isprintable():
         return f"{owner} and {reason} must be one line without control characters"
@@ -38,7 +38,7 @@ def hold_problem(hold: Hold, owner: str, reason: str) -> str | None:
 
 def hold_tags(member: Member, hold: Hold | None) -> dict[str, str | None]:
     """Return the change of a VM's tags that sets or removes its hold."""
-    # The tag of a VM has the letter case in which a person first wrote it.
+    # The tag ``evenkeel-hold`` of a VM has the letter case in which a person first wrote it.
     name = next((one for one in member.instance.tags if one.lower() == HOLD), HOLD)
     return {name: hold_text(hold) if hold else None}
 

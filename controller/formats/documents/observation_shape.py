@@ -98,7 +98,7 @@ class ExtensionShape(Shape):
 class InstanceShape(Shape):
     """One VM. ``owned`` false: not managed by Evenkeel.
 
-    Without ``fingerprint`` that of the tag is used, and without a tag the VM counts as up to date. If ``extensions`` is
+    Without ``fingerprint`` that of ``evenkeel-template`` is used, and without a tag the VM counts as up to date. If ``extensions`` is
     absent, its extensions are unknown, and no extension is installed.
     """
 

@@ -1,4 +1,4 @@
-"""What is known about the count of a pool: from the tag of its scale set, and in the daemon also from its metrics."""
+"""What is known about the count of a pool: from ``evenkeel-replicas``, and in the daemon also from its metrics."""
 
 from __future__ import annotations
 
