@@ -34,7 +34,6 @@ MAY_SKIP = {
 
 MAY_USE_PRIVATE_NAMES = {
     "tests.test_code_rules",  # in samples for the check
-    "tests.released.record.surface",  # `_is_protocol` of typing
 }
 
 VAGUE_NAMES = frozenset(

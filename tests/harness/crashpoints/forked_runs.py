@@ -13,8 +13,7 @@ import pickle
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field, replace
 
-from providers.simulated.model.clock import VirtualClock
-
+from providers.simulated.world.clock import VirtualClock
 from tests.harness.crashpoints.points import CrashInjector, Kind, Mode, Point
 from tests.harness.crashpoints.stable_paths import StableDirectory
 from tests.harness.simulation.trace import Violation

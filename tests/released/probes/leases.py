@@ -55,9 +55,8 @@ def leases(release: Path) -> dict[str, Any]:
 def _lease_id(name: str, blobs: dict[str, Any]) -> str:
     """The id with which the release holds a blob. Since 0.2.0, processes publish claims and share the leases of shards."""
     has_claims = any(blob.startswith("claims/") for blob in blobs)
-    if has_claims and name.startswith("shards/"):
-        return str(uuid.UUID(hashlib.sha256(f"shared {name}".encode()).hexdigest()[:32]))
-    return str(uuid.uuid4())
+    holder = "shared" if has_claims and name.startswith("shards/") else "released"
+    return str(uuid.UUID(hashlib.sha256(f"{holder} {name}".encode()).hexdigest()[:32]))
 
 
 def metadata_of(container: ContainerClient) -> dict[str, dict[str, str]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 import click
 
@@ -58,7 +58,7 @@ def _defined_names(module: str) -> Iterator[str]:
     for name, found in vars(import_module(module)).items():
         if name[0] != "_" and getattr(found, "__module__", "") == module:
             yield name
-            if getattr(found, "_is_protocol", False):
+            if Protocol in getattr(found, "__bases__", ()):
                 yield from (f"{name}.{method}" for method in vars(found) if method[0] != "_")
 
 
