@@ -115,6 +115,8 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         if mode in phase.modes and phase.applies(context):
             phase.run(context, draft)
             context = context.with_decisions(draft.decisions)
+    # It refers to the draft. The cycle would keep the observation, and the daemon rarely searches for cycles.
+    draft.warm_pool = None
     finished = with_companions(context, plan_assembly.finish(context, draft))
     return replace(
         finished, hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta
@@ -15,6 +16,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.observed import Observed, Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Operate, Victim
+from controller.core.plan import plan
 from controller.core.warm_pool import record
 from controller.core.warm_pool.record import WarmEntry, WarmStage
 from controller.spec.values import Action
@@ -58,6 +60,16 @@ def test_warm_vms_are_no_members() -> None:
     assert all(one.instance.extensions for one in web.last.observed.warm)
     assert "has 2 of 2 VMs" in web.said
     assert "disks and public IP addresses are billed, and they use 4 vCPUs of quota" in web.said
+
+
+def test_plan_releases_its_observation() -> None:
+    """Planning a warm pool leaves no reference cycle that keeps the observation until a garbage collection."""
+    web = warm_fleet()
+    observed = replace(web.last.observed, missing_images=frozenset({"unused"}))
+    part = weakref.ref(observed.missing_images)
+    plan(web.fleet, observed, web.last.memory, observed.observed_at)
+    del observed
+    assert part() is None
 
 
 def test_deallocated_spot_is_not_evicted() -> None:
