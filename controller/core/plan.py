@@ -264,8 +264,9 @@ PHASES = (
     PlanPhase("ask whether new voters are admitted", Mode.NORMAL, admission.ask_voters),
     # After deletions and restarts: their VMs get no extension.
     PlanPhase("install extensions", Mode.NORMAL, extensions.install),
-    # These two come after the phases that delete, restart or change members, and leave out those VMs.
+    # After the phases that delete, restart or change members: it leaves out those VMs.
     PlanPhase("apply spec.tags", Mode.NORMAL, member_tags.update_tags),
+    # After the deletions: it leaves out those VMs.
     PlanPhase(
         "untag substitutes that stay for good",
         Mode.NORMAL,
