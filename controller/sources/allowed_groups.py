@@ -3,53 +3,20 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from fnmatch import fnmatchcase
-from os.path import normpath
-from pathlib import PurePath
 from typing import TYPE_CHECKING
 
 from controller.sources.base import Snapshot
 from controller.spec.compile import BrokenSpec, SpecSet
 from controller.spec.diagnostic import Diagnostic, Severity, sort_diagnostics
 from controller.spec.error_codes import Code
-from controller.spec.used_groups import own_group, used_groups
+from controller.spec.used_groups import AllowedGroup, own_group, used_groups
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from controller.sources.base import Revision, SourceReadError, SpecSource, Watched
-    from controller.spec.used_groups import Group
     from controller.spec.values import Fleet
-
-
-@dataclass(frozen=True, slots=True)
-class AllowedGroup:
-    """Resource groups that specs at ``path`` or below it may use; those in any path if it is empty.
-
-    ``pattern`` is a name or ``SUBSCRIPTION/NAME``, with ``*`` for any characters.
-    """
-
-    pattern: str
-    path: str = ""
-
-    def __str__(self) -> str:
-        """Return the form that ``parse`` reads."""
-        return f"{self.path}={self.pattern}" if self.path else self.pattern
-
-    @classmethod
-    def parse(cls, text: str) -> AllowedGroup:
-        """Parse ``[PATH=]GROUP``."""
-        path, _, pattern = text.rpartition("=")
-        return cls(pattern.strip().lower(), path.strip())
-
-    def applies_to(self, file: str) -> bool:
-        """Whether this is for specs in a file."""
-        return not self.path or PurePath(normpath(file)).is_relative_to(normpath(self.path))
-
-    def matches(self, group: Group) -> bool:
-        """Whether a resource group is allowed."""
-        name = f"{group.subscription}/{group.name}" if "/" in self.pattern else group.name
-        return fnmatchcase(name, self.pattern)
 
 
 def restrict(specs: SpecSet, allowed: Sequence[AllowedGroup]) -> SpecSet:
@@ -138,3 +105,7 @@ def _diagnostic(fleet: Fleet, groups: Sequence[str]) -> Diagnostic:
 def _broken(fleet: Fleet) -> BrokenSpec:
     file, _, line = fleet.source.rpartition(":")
     return BrokenSpec(fleet.name, fleet.ref.id.lower(), file, int(line))
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

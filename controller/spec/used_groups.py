@@ -1,9 +1,13 @@
-"""The resource groups of the Azure resources that a spec uses, such as a network, a disk that is copied or an identity."""
+"""The resource groups that a spec uses, such as that of a network or an identity, and patterns for those that it may use."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from os.path import normpath
+from pathlib import PurePath
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -61,3 +65,33 @@ def _texts_in(value: Json, found: list[str]) -> list[str]:
             for one in value:
                 _texts_in(one, found)
     return found
+
+
+@dataclass(frozen=True, slots=True)
+class AllowedGroup:
+    """Resource groups that specs at ``path`` or below it may use; those in any path if it is empty.
+
+    ``pattern`` is a name or ``SUBSCRIPTION/NAME``, with ``*`` for any characters.
+    """
+
+    pattern: str
+    path: str = ""
+
+    def __str__(self) -> str:
+        """Return the form that ``parse`` reads."""
+        return f"{self.path}={self.pattern}" if self.path else self.pattern
+
+    @classmethod
+    def parse(cls, text: str) -> AllowedGroup:
+        """Parse ``[PATH=]GROUP``."""
+        path, _, pattern = text.rpartition("=")
+        return cls(pattern.strip().lower(), path.strip())
+
+    def applies_to(self, file: str) -> bool:
+        """Whether this is for specs in a file."""
+        return not self.path or PurePath(normpath(file)).is_relative_to(normpath(self.path))
+
+    def matches(self, group: Group) -> bool:
+        """Whether a resource group is allowed."""
+        name = f"{group.subscription}/{group.name}" if "/" in self.pattern else group.name
+        return fnmatchcase(name, self.pattern)

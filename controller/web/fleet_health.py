@@ -6,17 +6,13 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.rollout.rollout_notes import describe_all
-from controller.core.status.spec_match import (
-    DRAINED,
-    INSTANCES_NEED_PERSON,
-    ROLLED_BACK,
-    will_change,
-)
-from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK, ConditionStatus
+from controller.core.status.spec_match import DRAINED, INSTANCES_NEED_PERSON, will_change
+from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
 from controller.formats.views.phrases import counted
@@ -25,8 +21,8 @@ from controller.formats.views.remedies import PREVENTED
 
 if TYPE_CHECKING:
     from controller.core.acceptance.accepted_specs import Freeze
+    from controller.core.model.conditions import Condition
     from controller.core.model.steps import Approval, Plan
-    from controller.core.status.status import Condition
     from controller.engine.daemon.state_store import FleetState
     from controller.engine.pass_report import PassReport
 

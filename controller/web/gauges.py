@@ -12,7 +12,7 @@ from prometheus_client.registry import Collector
 
 from controller.core.audit.known_vms import ALL_FIELDS, drift_counts
 from controller.core.model.availability import classify
-from controller.core.status.status import ConditionStatus
+from controller.core.model.conditions import ConditionStatus
 from controller.web.scaling_gauges import scaling_gauges
 
 if TYPE_CHECKING:

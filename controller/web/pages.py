@@ -52,9 +52,9 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.audit.deletions import Deletion
+    from controller.core.model.conditions import Condition
     from controller.core.model.steps import Plan
     from controller.core.status.event_log import LoggedEvent
-    from controller.core.status.status import Condition
     from controller.engine.daemon.state_store import StateSnapshot
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.instance_facts import InstanceFacts

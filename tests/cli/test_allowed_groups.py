@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.engine.setup.sources import open_source
-from controller.sources.allowed_groups import AllowedGroup, RestrictedSource
+from controller.sources.allowed_groups import RestrictedSource
 from controller.sources.base import Snapshot
+from controller.spec.used_groups import AllowedGroup
 from tests.sources.source_setup import ScriptedClock
 
 if TYPE_CHECKING:

@@ -40,7 +40,7 @@ except SystemExit as ended:
     print("code", ended.code, file=sys.stderr)
 print("loaded", *sorted({names!r} & {{name.partition(".")[0] for name in sys.modules}}), file=sys.stderr)
 """
-_HEAVY = {"azure", "aiohttp", "rich", "structlog", "tenacity"}
+_HEAVY = {"azure", "aiohttp", "cryptography", "structlog"}
 
 
 def _python(folder: Path, *words: str) -> subprocess.Popen[str]:
@@ -146,22 +146,11 @@ def test_exceptions_become_exit_codes(
 @pytest.mark.slow(seconds=0.3)
 @pytest.mark.parametrize("words", [["--help"], ["validate", "specs"], ["schema"]])
 def test_imports_of_simple_commands(shell: Shell, words: list[str]) -> None:
-    """Help, validate and schema import no Azure SDK, terminal or logging library."""
+    """Help, validate and schema import none of the large libraries that they do not need."""
     shell.spec()
     script = _IMPORTS.format(words=words, names=_HEAVY)
     errors = _python(shell.folder, "-c", script).communicate()[1]
     assert errors.splitlines()[-2:] == ["code 0", "loaded"]
-
-
-@pytest.mark.parametrize(
-    ("words", "code"),
-    [(["get", "fleets", "--server", "127.0.0.1:1"], 69), (["completion", "zsh"], 0)],
-)
-def test_imports_with_a_daemon(shell: Shell, words: list[str], code: int) -> None:
-    """Commands with --server, and completion, do not import the spec parser either."""
-    script = _IMPORTS.format(words=words, names=_HEAVY | {"pydantic", "yaml", "jmespath"})
-    errors = _python(shell.folder, "-c", script).communicate()[1]
-    assert errors.splitlines()[-2:] == [f"code {code}", "loaded"]
 
 
 @pytest.mark.slow

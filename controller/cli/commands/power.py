@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.output.printer import Printer
-    from controller.sources.allowed_groups import AllowedGroup
+    from controller.spec.used_groups import AllowedGroup
 
 _FLOOR = """Without --force, it fails if too few other instances are available: one of a pool may be missing, or as many as
 update.maxUnavailable allows, but never the last one or the majority of a quorum."""

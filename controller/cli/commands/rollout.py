@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.recording import RecordingOptions
     from controller.cli.output.printer import Printer
-    from controller.sources.allowed_groups import AllowedGroup
+    from controller.spec.used_groups import AllowedGroup
 
 _HELP = """Show or control the rollout that follows an edit of a fleet's template.
 

@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.cli.output.printer import Printer
-    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.compile import BrokenSpec
     from controller.spec.diagnostic import Diagnostic
+    from controller.spec.used_groups import AllowedGroup
     from controller.spec.values import Fleet
 
 

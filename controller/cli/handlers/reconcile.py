@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from controller.engine.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
     from controller.formats.views.plan_rows import Unplanned
-    from controller.sources.allowed_groups import AllowedGroup
+    from controller.spec.used_groups import AllowedGroup
     from controller.spec.values import Fleet
 
 

@@ -10,12 +10,11 @@ from controller.cli.handlers.observe_fleets import fleet_views_of
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import approval_lines, fleet_head, plan_text
 from controller.cli.output.zone_picture import current_rows, draw
+from controller.core.model.conditions import WARNING_TYPES, ConditionStatus
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Create, Delete
-from controller.core.status.conditions import WARNING_TYPES
 from controller.core.status.spec_match import APPROVAL_NEEDED
-from controller.core.status.status import ConditionStatus
 from controller.engine.converge import EndReason, waits_for_other_fleets
 from controller.engine.execute.outcome import Verb
 from controller.formats.documents.plan_document import plan_document

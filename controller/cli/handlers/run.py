@@ -84,9 +84,9 @@ if TYPE_CHECKING:
     from controller.engine.setup.sources import SourceKind
     from controller.engine.system.clock import MonotonicClock
     from controller.engine.system.state_directory import StateDirectory
-    from controller.sources.allowed_groups import AllowedGroup
     from controller.sources.base import SpecSource
     from controller.spec.compile import CompileCache
+    from controller.spec.used_groups import AllowedGroup
     from controller.web.identity import Access
     from controller.web.status_pages import StatusPages
     from providers.base import Document

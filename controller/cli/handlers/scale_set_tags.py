@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from controller.engine.reconciler import ProviderWrapper
     from controller.engine.setup.compose import Composition
-    from controller.sources.allowed_groups import AllowedGroup
+    from controller.spec.used_groups import AllowedGroup
     from controller.spec.values import Fleet
     from providers.base import Provider
 

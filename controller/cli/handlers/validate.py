@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.cli.output.printer import Printer
-    from controller.sources.allowed_groups import AllowedGroup
     from controller.spec.drafts import Draft
+    from controller.spec.used_groups import AllowedGroup
     from controller.spec.values import Fleet
     from controller.spec.yaml.nodes import Node, Path
     from providers.base import Json

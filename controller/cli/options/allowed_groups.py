@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from controller.sources.allowed_groups import AllowedGroup
+from controller.spec.used_groups import AllowedGroup
 
 
 def _parsed(

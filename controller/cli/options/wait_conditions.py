@@ -6,10 +6,14 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.conditions import ACTIVE, LIMITED
-from controller.core.status.conditions import TYPES, WARNING_TYPES
-from controller.core.status.spec_match import ROLLED_BACK
-from controller.core.status.status import OBSERVE_ONLY
+from controller.core.model.conditions import (
+    ACTIVE,
+    LIMITED,
+    OBSERVE_ONLY,
+    ROLLED_BACK,
+    TYPES,
+    WARNING_TYPES,
+)
 from controller.formats.jsonpath import JsonPathError, parse_path, value_text
 
 if TYPE_CHECKING:

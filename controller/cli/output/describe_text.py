@@ -37,8 +37,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.cli.output.screen import Screen
+    from controller.core.model.conditions import Condition
     from controller.core.model.prices import PlanCost
-    from controller.core.status.status import Condition
     from controller.formats.views.fleet_view import FleetView
     from controller.formats.views.instance_facts import InstanceFacts
     from controller.spec.values import Fleet, Pool

@@ -11,13 +11,13 @@ from controller.cli.output.plan_text import cost_lines
 from controller.cli.output.screen import Paint, legible
 from controller.core.disruption import disruption_notes
 from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import some, time_of_day
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.rollout import advance
 from controller.core.rollout.progress import Pause
 from controller.core.rollout.rollout_notes import image_notes, way_out
-from controller.core.status.status import ConditionStatus
 from controller.formats.text import time_text
 from controller.formats.views import cost as costs
 from controller.formats.views.phrases import place_of

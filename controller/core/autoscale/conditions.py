@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.status.status import Condition, ConditionStatus
+from controller.core.model.conditions import ACTIVE, LIMITED, Condition, ConditionStatus
+from controller.core.model.phrases import of_pool
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -12,7 +13,6 @@ if TYPE_CHECKING:
     from controller.core.autoscale.decision import Decision
     from controller.spec.values import Fleet
 
-ACTIVE, LIMITED = "ScalingActive", "ScalingLimited"
 NOT_DECIDED = "NotDecided"
 
 
@@ -28,11 +28,6 @@ def scaling_conditions(
         unknown = ConditionStatus.UNKNOWN
         return tuple(Condition(name, unknown, NOT_DECIDED, why) for name in (ACTIVE, LIMITED))
     return _active(own), _limited(own)
-
-
-def of_pool(pool: str, text: str) -> str:
-    """Return a text that names its pool, if the fleet has pools."""
-    return f"pool {pool}: {text}" if pool else text
 
 
 def _active(decisions: Mapping[str, Decision]) -> Condition:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.conditions import ACTIVE, LIMITED, of_pool
 from controller.core.autoscale.decision import Cause
+from controller.core.model.conditions import ACTIVE, LIMITED, ConditionStatus
 from controller.core.model.events import Event, EventReason
-from controller.core.status.status import ConditionStatus
+from controller.core.model.phrases import of_pool
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from controller.core.autoscale.decision import Decision
     from controller.core.model.autoscale import Override
-    from controller.core.status.status import Condition
+    from controller.core.model.conditions import Condition
 
 _RESTORED = (ConditionStatus.FALSE, ConditionStatus.TRUE)
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.status.conditions import WARNING_TYPES
-from controller.core.status.status import Condition, ConditionStatus
+from controller.core.model.conditions import WARNING_TYPES, Condition, ConditionStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -11,11 +11,10 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.conditions import of_pool
 from controller.core.autoscale.schedules import occurrences
 from controller.core.disruption import budget
 from controller.core.early_warnings.findings import HEADROOM_LOW, Finding, unknown
-from controller.core.model.phrases import counted
+from controller.core.model.phrases import counted, of_pool
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Prevented
 from controller.core.placement import subnet_choice

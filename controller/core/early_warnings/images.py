@@ -7,7 +7,6 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.conditions import of_pool
 from controller.core.early_warnings.findings import (
     IMAGE_MISSING,
     RETIRING,
@@ -15,6 +14,7 @@ from controller.core.early_warnings.findings import (
     by_date,
     unknown,
 )
+from controller.core.model.phrases import of_pool
 from controller.core.model.tags import created_from
 from controller.core.rollout import versions
 from controller.core.rollout.progress import State, key_of_pool, read_progress

@@ -6,9 +6,8 @@ import re
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.conditions import of_pool
 from controller.core.early_warnings.findings import RETIRING, Finding, by_date
-from controller.core.model.phrases import counted
+from controller.core.model.phrases import counted, of_pool
 from controller.spec.values import SizeAllocation
 
 if TYPE_CHECKING:

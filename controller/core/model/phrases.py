@@ -81,3 +81,8 @@ def planned_changes(plan: Plan) -> str:
     if any(isinstance(step, MarkSet) for step in plan.steps):
         return "the deletion mark of the scale set is to be changed"
     return "the scale set is to be deleted" if set(plan.steps) - set(plan.held) else ""
+
+
+def of_pool(pool: str, text: str) -> str:
+    """Return a text that names its pool, if the fleet has pools."""
+    return f"pool {pool}: {text}" if pool else text

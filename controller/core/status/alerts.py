@@ -7,17 +7,17 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.rollout import rollout_notes
-from controller.core.status.spec_match import APPROVAL_NEEDED, DRAINED, ROLLED_BACK
-from controller.core.status.status import ConditionStatus
+from controller.core.status.spec_match import APPROVAL_NEEDED, DRAINED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.acceptance.accepted_specs import Freeze
+    from controller.core.model.conditions import Condition
     from controller.core.model.steps import Plan
-    from controller.core.status.status import Condition
 
 STALLED_FOR = timedelta(minutes=5)
 """A fleet must be stalled this long. A typo that is corrected at once pages no one."""

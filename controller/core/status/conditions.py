@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.availability import Phase
+from controller.core.model.conditions import TYPES, WARNING_TYPES, Condition, ConditionStatus
 from controller.core.model.phrases import some
 from controller.core.status.spec_match import DRAINED, INSTANCES_NEED_PERSON
-from controller.core.status.status import Condition, ConditionStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -27,23 +27,6 @@ if TYPE_CHECKING:
     from controller.core.acceptance.accepted_specs import AcceptedSpec
     from controller.core.status.status import Status
 
-TYPES = (
-    "Ready",
-    "Reconciling",
-    "Stalled",
-    "SpecValid",
-    "SpreadSatisfied",
-    "Throttled",
-    "QuotaBlocked",
-    "CapacityBlocked",
-    "Locked",
-    "Frozen",
-    "NeedsAttention",
-)
-"""The conditions that every fleet has, in this order."""
-
-WARNING_TYPES = ("Retiring", "ImageMissing", "HeadroomLow", "CertificateExpiring")
-"""The conditions of early warnings. A fleet has them only while they are not false."""
 
 DIGEST_LETTERS = 12
 """Characters of a spec's digest that are shown."""

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase, classify
+from controller.core.model.conditions import ConditionStatus
 from controller.core.protection.limits import is_observe_only
 from controller.core.status.remedies import remedy_of
-from controller.core.status.status import ConditionStatus, MemberProblem
+from controller.core.status.status import MemberProblem
 from providers.base import PowerState
 
 if TYPE_CHECKING:

@@ -22,6 +22,7 @@ from controller.core.model.availability import (
     is_being_stopped,
     serves,
 )
+from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phrases import counted, some
@@ -46,7 +47,6 @@ OUTDATED = "Outdated"
 MIGRATING = "Migrating"
 CANNOT_BE_CHANGED = "CannotBeChanged"
 APPROVAL_NEEDED = "ApprovalNeeded"
-ROLLED_BACK = "RolledBack"
 DRAINED = "InstancesDrained"
 
 _REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.budget import budget_of
+from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.phrases import counted, planned_changes, some
@@ -30,7 +30,6 @@ from controller.core.status.spec_match import (
     INSTANCES_NEED_PERSON,
     MIGRATING,
     OUTDATED,
-    ROLLED_BACK,
     find_mismatches,
     is_changing,
     is_released,
@@ -82,8 +81,6 @@ _FREEZES = frozenset(
     }
 )
 
-OBSERVE_ONLY = "ObserveOnly"
-"""Why a fleet is not stalled although nothing is changed: the spec suspends or releases it."""
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
@@ -93,30 +90,6 @@ _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 
 REPLACEMENT_STUCK = "ReplacementStuck"
 """A new VM has not served for long, so the VM that it should replace is kept."""
-
-
-class ConditionStatus(StrEnum):
-    """The three values of a condition."""
-
-    TRUE = "True"
-    FALSE = "False"
-    UNKNOWN = "Unknown"
-
-
-@dataclass(frozen=True, slots=True)
-class Condition:
-    """One condition of a fleet. ``reason`` is one CamelCase word, ``message`` a sentence.
-
-    ``since`` is when ``status`` last changed, ``generation`` the generation of the spec that the condition is about.
-    Both need a history of passes, which ``controller.core.status.conditions`` keeps; without one they are None.
-    """
-
-    type: str
-    status: ConditionStatus
-    reason: str
-    message: str
-    since: datetime | None = None
-    generation: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.model.availability import Phase, classify
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.events import Event, EventReason
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Prevented
@@ -22,7 +23,6 @@ from controller.core.status.observed_events import (
     offering_text,
     rollout_events,
 )
-from controller.core.status.status import ConditionStatus
 from controller.core.status.step_reasons import SET, reasons_of
 from controller.engine.daemon.pass_facts import reason_of
 from controller.engine.execute.outcome import Verb
@@ -32,11 +32,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from datetime import datetime
 
+    from controller.core.model.conditions import Condition
     from controller.core.model.events import AnyReason
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
     from controller.core.status.conditions import ConditionHistory
-    from controller.core.status.status import Condition
     from controller.core.status.step_reasons import StepReason
     from controller.engine.execute.outcome import Outcome
     from controller.engine.pass_report import PassReport

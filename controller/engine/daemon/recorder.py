@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from controller.core.acceptance.accepted_specs import AcceptedSpec
+    from controller.core.model.conditions import Condition
     from controller.core.model.events import Event
-    from controller.core.status.status import Condition
     from controller.engine.daemon.pass_log import PassLog
     from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.engine.pass_report import PassReport

@@ -23,10 +23,10 @@ if TYPE_CHECKING:
 
     from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, SourceStatus
     from controller.core.autoscale.history import History
+    from controller.core.model.conditions import Condition
     from controller.core.model.events import Event
     from controller.core.requeue.schedule import Resync
     from controller.core.status.conditions import ConditionHistory
-    from controller.core.status.status import Condition
     from controller.engine.pass_report import PassReport
 
     class _Facts(TypedDict, total=False):

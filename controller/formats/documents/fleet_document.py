@@ -10,7 +10,7 @@ from controller.formats.views.fleet_view import instance_documents
 from controller.formats.views.problem_facts import problem_entry
 
 if TYPE_CHECKING:
-    from controller.core.status.status import Condition
+    from controller.core.model.conditions import Condition
     from controller.formats.views.fleet_view import FleetView
     from providers.base import Json
 

@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
     from datetime import datetime
 
+    from controller.core.model.conditions import Condition
     from controller.core.model.observed import BackendPool, Member, Serials
     from controller.core.model.set_up import SetUpSerials
-    from controller.core.status.status import Condition
     from controller.spec.values import Fleet
     from providers.base import (
         Catalog,

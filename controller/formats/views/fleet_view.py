@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.conditions import scaling_conditions
+from controller.core.model.conditions import ConditionStatus
 from controller.core.status.conditions import PassFacts, conditions_after
-from controller.core.status.status import ConditionStatus
 from controller.formats.text import time_text
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.instance_facts import InstanceTotals, instances_of, totals_of
@@ -19,11 +19,12 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.autoscale.decision import Decision
+    from controller.core.model.conditions import Condition
     from controller.core.model.events import Event
     from controller.core.model.observed import Forecast
     from controller.core.model.steps import Plan
     from controller.core.status.conditions import ConditionHistory
-    from controller.core.status.status import Condition, Status
+    from controller.core.status.status import Status
     from controller.formats.views.observed_fleet import ObservedFleet
     from controller.formats.views.pool_scaling import PoolScaling
     from controller.spec.values import Fleet

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from controller.core.model.conditions import TYPES
 from controller.core.model.events import Event, EventReason
-from controller.core.status.conditions import TYPES
 from controller.core.status.event_log import EventLog, record
 from controller.formats.views.age import last_seen
 from tests.cli.command_line import Shell

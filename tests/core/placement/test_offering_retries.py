@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.observed import Member, Memory, Observed, UnavailableOffering
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
@@ -19,7 +20,7 @@ from controller.core.model.unavailable_offerings import (
     remember,
 )
 from controller.core.plan import plan
-from controller.core.status.status import ConditionStatus, compute_status
+from controller.core.status.status import compute_status
 from controller.spec.values import Fleet, Placement, SizeChoice, Spot, WhenUnsatisfiable
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import D2AS, D2S, NOW, a_fleet, a_member, a_pool, members_in, observed

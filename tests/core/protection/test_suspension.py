@@ -8,11 +8,12 @@ from datetime import datetime, timedelta
 import pytest
 
 from controller.core import guard
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.status.status import ConditionStatus, compute_status
+from controller.core.status.status import compute_status
 from controller.spec.values import Fleet, Process, Suspension
 from providers.base import PowerState, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_member, members_in, observed

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.observed import Serials
 from controller.core.model.tag_values import format_time
 from controller.core.model.tags import ADOPTED, DISRUPTIONS, LEAVING, REPLACES, ROLLOUT
 from controller.core.rollout.progress import Pause, State
 from controller.core.status.spec_match import will_change
-from controller.core.status.status import ConditionStatus, Status, compute_status
+from controller.core.status.status import Status, compute_status
 from controller.formats.views.plan_rows import blocked_sentences, notes_of
 from controller.spec.values import Process, Share, Suspension, UpdateStep
 from providers.base import Health, PowerState, ProvisioningState

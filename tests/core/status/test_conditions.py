@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason
+from controller.core.model.conditions import TYPES, ConditionStatus
 from controller.core.model.observed import Member, Memory
 from controller.core.plan import plan
 from controller.core.status.conditions import (
-    TYPES,
     ConditionHistory,
     PassFacts,
     StopCause,
@@ -21,7 +21,7 @@ from controller.core.status.conditions import (
     spec_version,
     stop_cause,
 )
-from controller.core.status.status import ConditionStatus, Status, compute_status
+from controller.core.status.status import Status, compute_status
 from tests.harness.builders import NOW, a_fleet, a_lock, members_in, observed
 
 EVEN = {"1": 2, "2": 2, "3": 2}

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
+from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.model.observed import Member, Memory, UnavailableOffering
 from controller.core.plan import plan
-from controller.core.status.status import Condition, ConditionStatus, Sla, Status, compute_status
+from controller.core.status.status import Sla, Status, compute_status
 from controller.spec.values import DeletionPolicy, Fleet, Placement, Quorum, Spot
 from providers.base import Health, Lock, LockLevel, PowerState, Priority, ProvisioningState
 from tests.harness.builders import (

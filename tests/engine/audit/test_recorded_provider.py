@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 
 import pytest
 
+from controller.core.model.conditions import ConditionStatus
 from controller.core.status.conditions import conditions_after
-from controller.core.status.status import ConditionStatus
 from controller.core.status.step_reasons import StepReason
 from controller.engine.audit.hash_chain import check_chain
 from controller.engine.audit.recorded_provider import AuditContext, context_of, with_audit

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.events import Event
 from controller.core.status.conditions import ConditionHistory, StopCause, conditions_after
-from controller.core.status.status import ConditionStatus
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of, reason_of
 from controller.engine.observe.retries import ATTEMPTS

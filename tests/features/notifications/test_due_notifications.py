@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.status.alerts import Alert, FleetAlerts, Kind, find_alerts
 from controller.core.status.notifications import Records, after_delivery, find_due
-from controller.core.status.status import Condition, ConditionStatus
 from tests.harness.builders import NOW
 
 CLEAR = FleetAlerts("web")

@@ -11,11 +11,11 @@ from controller.core.acceptance import claims
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.core.lifecycle import failed_instances
 from controller.core.model.availability import Phase, classify
+from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.scaling import deletion_check
 from controller.core.status import conditions, status
-from controller.core.status.status import Condition, ConditionStatus
 from controller.engine.daemon import worker
 from tests.harness.simulation.bugs.bug import Bug, Search
 from tests.harness.simulation.bugs.planning import NO_GUARD

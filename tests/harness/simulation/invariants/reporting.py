@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.availability import Phase, classify
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
 from controller.core.model.tags import LEAVING
-from controller.core.status.status import ConditionStatus
 from providers.base import PowerState
 
 if TYPE_CHECKING:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.rollout.progress import Pause, State
-from controller.core.status.status import ConditionStatus
 from controller.spec.values import Action, OnFailure
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
