@@ -28,12 +28,18 @@ def moved_names(package: str) -> dict[str, str]:
     return {old: new for old, _, new in rows}
 
 
+@cache
+def _old_packages(package: str) -> frozenset[str]:
+    """The names that had submodules. Python asks for ``__path__`` at each ``from MODULE import``, so this must be fast."""
+    return frozenset(old.rpartition(".")[0] for old in moved_names(package) if ":" not in old)
+
+
 def forward(module: str) -> Callable[[str], object]:
     """Return a ``__getattr__`` for a module: renamed members are found under their old names."""
 
     def find(name: str) -> object:
         names = _table_of(module)
-        if name == "__path__" and any(old.startswith(f"{module}.") for old in names):
+        if name == "__path__" and module in _old_packages(module.partition(".")[0]):
             # The module was a package. Python looks for submodules only in a module with this attribute.
             return []
         if f"{module}:{name}" in names:
@@ -56,9 +62,20 @@ class _OldModule(ModuleType):
 
     def __getattr__(self, name: str) -> object:
         old, names = self.__name__, _table_of(self.__name__)
+        if name == "__all__":
+            return _public_members(old)
         if name.startswith("__") or f"{old}:{name}" in names or f"{old}.{name}" in names:
             return forward(old)(name)
         return getattr(import_module(names[old]), name)
+
+
+def _public_members(module: str) -> list[str]:
+    """Return the names that ``import *`` takes from an old module."""
+    names = _table_of(module)
+    new = vars(import_module(names[module]))
+    kept = [name for name in new if name in new.get("__all__", new) and not name.startswith("_")]
+    renamed = [old.partition(":")[2] for old in names if old.startswith(f"{module}:")]
+    return [*kept, *renamed]
 
 
 class _Finder(MetaPathFinder, Loader):

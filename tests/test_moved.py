@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import cProfile
 import subprocess
 import sys
 from importlib import import_module
@@ -72,3 +73,21 @@ def test_released_provider_builds_a_snapshot() -> None:
         )
     assert isinstance(made, ScaleSetSnapshot)
     assert (made.scale_set, made.orphans, made.complete) == (None, None, True)
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_star_imports_the_old_members() -> None:
+    """``from OLD_MODULE import *`` gives its members, also those that were renamed."""
+    names: dict[str, object] = {}
+    exec("from controller.cli.change.instance_checks import *", names)  # noqa: S102 -- a function cannot import *
+    new = import_module("controller.cli.handlers.instance_checks")
+    assert (names["next_pass"], names["with_mark"]) == (new.next_pass, new.with_record)
+
+
+def test_imports_do_not_search_the_table() -> None:
+    """Python asks a forwarding module for ``__path__`` at each import from it, and the answer takes a few calls."""
+    module = import_module("providers.base")
+    assert not hasattr(module, "__path__")
+    with cProfile.Profile() as profile:
+        assert not hasattr(module, "__path__")
+    assert sum(entry.callcount for entry in profile.getstats()) < 20
