@@ -70,7 +70,6 @@ class ConfiguredHooks:
     async def _reply(self, hook: HookDefinition, body: bytes) -> Reply:
         if hook.command:
             return await run_command(hook, body, self.environment)
-        # The HTTP library takes long to import.
         from controller.engine.hooks.hook_request import post  # noqa: PLC0415 -- aiohttp is slow to import
 
         return await post(hook, body, self.environment)
