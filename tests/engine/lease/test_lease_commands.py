@@ -147,7 +147,7 @@ def test_lease_is_released_at_the_end(shell: Shell, arm: Arm, azurite: Azurite) 
     assert shell.run("reconcile", spec, *options, env=env).code == 0
 
 
-def test_sdk_is_imported_before_a_lease_is_relied_on(azurite: Azurite) -> None:
+def test_sdk_is_imported_before_the_lease(azurite: Azurite) -> None:
     """A command with a lease imports the SDK before its work, so that no import delays a change after the lease was checked."""
     steps: list[str] = []
 
