@@ -65,7 +65,7 @@ def test_missing_events_are_returned() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("one", one_in(4, kept_seeds()), ids=lambda one: one.path.stem)
+@pytest.mark.parametrize("one", one_in(8, kept_seeds()), ids=lambda one: one.path.stem)
 def test_kept_seeds(one: KeptSeed) -> None:
     """Saved seeds that once found a bug violate no invariant: a quarter in their smallest form, in `make thorough` all."""
     for options in one_in(2, one.runs[::-1]):

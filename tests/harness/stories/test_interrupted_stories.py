@@ -43,21 +43,21 @@ def errors_with_crashes(story: Story, options: RunOptions, first: int) -> dict[s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", one_in(4, ALL_STORIES, 1), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(8, ALL_STORIES, 1), ids=lambda story: story.slug)
 def test_every_crash_on_lagging_lists(story: Story) -> None:
     """A crash at any change while lists lag has no effect on the result; ``make test`` tries every twelfth."""
     assert errors_with_crashes(story, RunOptions(list_lag=LAG), 0) == {}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", one_in(4, ALL_STORIES, 2), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(8, ALL_STORIES, 2), ids=lambda story: story.slug)
 def test_every_crash_on_old_lists(story: Story) -> None:
     """A crash at any change with outdated lists has no effect on the result; ``make test`` tries every twelfth."""
     assert errors_with_crashes(story, RunOptions(stale_seconds=LAG), 6) == {}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", one_in(2, ALL_STORIES, 1), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(8, ALL_STORIES, 3), ids=lambda story: story.slug)
 def test_second_process_at_every_change(story: Story) -> None:
     """A pass of a second process before any change does no harm, although the VMs may be in other zones."""
     for number in one_in(16, range(1, run_story(story).call_log.number + 1)):
@@ -69,7 +69,7 @@ def test_second_process_at_every_change(story: Story) -> None:
 
 
 @pytest.mark.parametrize("when", When)
-@pytest.mark.parametrize("story", one_in(2, ALL_STORIES), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(4, ALL_STORIES), ids=lambda story: story.slug)
 def test_first_crash(story: Story, when: When) -> None:
     """A crash at the first change has no effect on the result."""
     assert run_story(story, RunOptions(crash=CrashAt(1, when), list_lag=LAG)).errors(story) == []

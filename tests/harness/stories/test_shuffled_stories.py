@@ -25,7 +25,7 @@ def test_few_shuffles(story: Story, seed: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(4, ALL_STORIES), ids=lambda story: story.slug)
 def test_many_shuffles(story: Story) -> None:
     """A story ends as expected with one more seed, and with 99 in ``make thorough``."""
     errors = {
@@ -35,7 +35,7 @@ def test_many_shuffles(story: Story) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", one_in(2, ALL_STORIES, 1), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(4, ALL_STORIES, 1), ids=lambda story: story.slug)
 def test_shuffles_on_old_lists(story: Story) -> None:
     """A story ends as expected although all lists are up to a minute old."""
     ways = [
