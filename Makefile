@@ -67,7 +67,7 @@ etcd: $(RUNTIME_STAMP)
 	       && apt-get download -qq etcd-server && dpkg -x etcd-server_*.deb etcd && rm etcd-server_*.deb; } \
 	  || echo "etcd cannot be downloaded: the test of a quorum database is skipped" >&2
 
-# Three extra workers, because tests with real processes mostly wait: tests/harness/distribution.py.
+# Three extra workers, because tests with real processes mostly wait.
 test: $(STAMP) browser prometheus etcd ## run all tests
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
 

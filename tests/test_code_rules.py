@@ -90,7 +90,7 @@ def test_yaml_load_is_not_used() -> None:
     assert wrong == []
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_libraries_are_used_as_documented() -> None:
     """Nothing changes the standard library or a dependency, or uses a private name of one."""
     own_names = private_names(source.text for source in EVERYTHING)

@@ -16,7 +16,7 @@ from controller.cli.main import exit_code_of
 from controller.cli.output.exit_codes import CommandError, Exit
 from tests.cli.command_line import INTERRUPTIBLE, Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 COMMANDS = (
     "validate",
@@ -143,7 +143,7 @@ def test_exceptions_become_exit_codes(
     assert "Traceback" not in printed
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["--help"], ["validate", "specs"], ["schema"]])
 def test_imports_of_simple_commands(shell: Shell, words: list[str]) -> None:
     """Help, validate and schema import none of the large libraries that they do not need."""
@@ -169,7 +169,7 @@ def test_signals(shell: Shell, sent: signal.Signals, code: int) -> None:
     assert shell.run("get", "fleets").code == 0
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_closed_pipe(shell: Shell) -> None:
     """If the reader closes the pipe, the command ends without a message."""
     running = _program(shell.folder, "schema")

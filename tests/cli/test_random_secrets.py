@@ -68,7 +68,7 @@ def test_secret_in_any_field_is_masked(shell: Shell, form: str) -> None:
     assert leaks(f"{ran.out}\n{ran.err}", form) == []
 
 
-@pytest.mark.slow(seconds=15)
+@pytest.mark.slow
 def test_secrets_in_any_error_are_masked(shell: Shell) -> None:
     """No command, page or file shows a secret that is in an error message of Azure."""
     random, found = Random(1), list[str]()

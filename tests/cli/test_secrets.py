@@ -23,7 +23,7 @@ from tests.harness.canaries import (
     write_spec_with_secrets,
 )
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 TYPED = (
     ("reconcile", f"https://h/specs?sig={mark()}"),
@@ -81,7 +81,7 @@ def test_number_of_secrets() -> None:
     assert len(set(MARKS)) >= 50
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_secrets_in_valid_specs(secrets_shell: Shell) -> None:
     """No output, log, plan, trail or observation contains a secret of a valid spec."""
     converged = ("reconcile", "specs", "--until-converged", "--audit", "state/audit.jsonl", "-v")

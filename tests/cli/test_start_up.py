@@ -14,7 +14,7 @@ _BUFFERED = {**os.environ, "PYTHONUNBUFFERED": ""}
 _FULL = "evenkeel: the output could not be written: No space left on device\n"
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "code", "message"),
     [

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from tests.cli.command_line import Ran
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 _COMMANDS = "|".join(cli.list_commands(None))  # type: ignore[attr-defined]  # the program is a group
 _PRINTED = re.compile(rf"(`` |`|)(?<![\w/.-])(evenkeel (?:--config.*? )?(?:{_COMMANDS}) .*)")

@@ -181,7 +181,7 @@ def fleets(tmp_path_factory: pytest.TempPathFactory) -> tuple[list[GeneratedFlee
     return generated, json.loads(result.stdout)
 
 
-@pytest.mark.slow(seconds=8)
+@pytest.mark.slow
 def test_plans_are_optimal(fleets: tuple[list[GeneratedFleet], dict[str, Any]]) -> None:
     """No plan for 300 fleets is worse than the best one, and the summary of the run is the sum over all fleets."""
     generated, document = fleets

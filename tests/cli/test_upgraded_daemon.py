@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=8, waits=True)
+@pytest.mark.slow
 def test_daemon_works_without_its_files(tmp_path: Path) -> None:
     """After its installation is removed, a daemon still scales a fleet in and shows its page."""
     installation, specs = tmp_path / "installation", tmp_path / "specs"

@@ -12,7 +12,7 @@ from tests.harness.simulation.planted import planted
 from tests.harness.thorough import THOROUGH
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 20, 20))
 def test_fleets_keep_serving(first: int) -> None:
     """No life of a small fleet breaks a rule."""
@@ -20,14 +20,14 @@ def test_fleets_keep_serving(first: int) -> None:
     assert {seed: what for seed, what in found.items() if what} == {}
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_large_fleets_keep_serving() -> None:
     """Nor does one of a fleet with up to 200 VMs, whose large deletions need approvals."""
     found = {seed: FleetLife(seed, largest=60).run() for seed in range(100 if THOROUGH else 2)}
     assert {seed: what for seed, what in found.items() if what} == {}
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 20, 20))
 def test_fleets_serve_during_rollouts(first: int) -> None:
     """Nor does one whose rollouts are paused, restarted and suspended."""
@@ -35,14 +35,14 @@ def test_fleets_serve_during_rollouts(first: int) -> None:
     assert {seed: what for seed, what in found.items() if what} == {}
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 def test_planted_bug_is_found() -> None:
     """If no VM is kept for availability, some life breaks a rule."""
     with planted("running-deleted-during-scale-out"):
         assert any(FleetLife(seed).run() for seed in range(20))
 
 
-@pytest.mark.slow(seconds=3)
+@pytest.mark.slow
 def test_rollout_bug_is_found() -> None:
     """If replaced VMs are deleted before others serve, some life breaks a rule."""
     bug = Bug("VMs are replaced at once", ((Floor, "shortage", lambda *_: None),))

@@ -24,7 +24,7 @@ def calls_per_member(members: int) -> float:
     return calls[0] / members
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_halving_is_linear() -> None:
     """Halving a fleet of 2,000 VMs needs no more calls for each VM than halving one of 200."""
     assert calls_per_member(2000) <= calls_per_member(200)

@@ -31,7 +31,7 @@ from tests.harness.random_fleets import (
 )
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WORLDS = {"fleet": fleets(), "seen": observations(), "memory": MEMORIES}
 FEW = settings(max_examples=60, deadline=None, derandomize=True)
@@ -93,7 +93,7 @@ def test_reachable_skew_is_not_higher(fleet: Fleet, seen: Observed, memory: Memo
     assert made.spread.reachable_skew <= made.spread.skew_after
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 @FEW
 @given(**WORLDS)
 def test_fleet_converges(fleet: Fleet, seen: Observed, memory: Memory) -> None:

@@ -18,7 +18,7 @@ from tests.docs.transcripts import environment
 from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
-pytestmark = pytest.mark.slow(seconds=1)
+pytestmark = pytest.mark.slow
 
 FOLDER = ROOT / "deploy" / "emulator"
 

@@ -41,7 +41,7 @@ def pod(overlay: str) -> dict[str, Any]:
     return spec
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 @pytest.mark.parametrize("overlay", OVERLAYS)
 def test_manifests_match_the_schema(overlay: str) -> None:
     """All resources of all overlays match the Kubernetes schema and have no unknown fields."""
@@ -156,7 +156,7 @@ def test_git_sync_can_use_ssh() -> None:
     assert (pod("git-sync")["securityContext"] | sidecar["securityContext"])["runAsUser"] == 65533
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_component_mounts_hooks(tmp_path: Path) -> None:
     """With the component for hooks, the pod has the config file at its default path."""
     overlay = shutil.copytree(KUBERNETES, tmp_path / "copy") / "overlays" / "configmap"

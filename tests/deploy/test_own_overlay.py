@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_own_overlay_replaces_all_placeholders(tmp_path: Path) -> None:
     """With this checkout in the place of the URL, the manifests have the user's spec and no placeholder."""
     [text] = re.findall(

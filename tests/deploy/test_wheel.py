@@ -13,7 +13,7 @@ import pytest
 
 from tests.docs.pages import DOCS, ROOT, blocks
 
-pytestmark = pytest.mark.slow(seconds=0.7)
+pytestmark = pytest.mark.slow
 
 FOREIGN = "print('foreign code ran')\n"
 
@@ -104,7 +104,7 @@ def run_pytest(site: Path, folder: Path, tests: str) -> str:
     return python("-m", "pytest", *words, folder=folder, paths=(site,)).stdout
 
 
-@pytest.mark.slow(seconds=3)
+@pytest.mark.slow
 def test_documented_tests_pass(site: Path, tmp_path: Path) -> None:
     """The tests on the page about clients pass, and a test before them finds nothing of Evenkeel imported."""
     first = (

@@ -18,7 +18,7 @@ from tests.docs.spec_reference import AT_VALIDATION, WITHOUT_EFFECT, field_paths
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 UNUSED = {
     "Fleet.manage_locks": "Protection.manageLocks",

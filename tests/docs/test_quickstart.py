@@ -131,7 +131,7 @@ def paste(place: Path) -> str:
             os.killpg(running.pid, signal.SIGKILL)
 
 
-@pytest.mark.slow(seconds=20)
+@pytest.mark.slow
 def test_all_blocks_work(tmp_path: Path) -> None:
     """Every command succeeds, except the last one of each block that is marked as failing."""
     shown = paste(tmp_path)

@@ -16,7 +16,7 @@ from tests.harness.fakes.arm_clients import Answer, Client
 from tests.providers.emulator.deployments.stories import a_group, a_module
 from tests.providers.emulator.templates import DEPLOYMENT, a_resource, a_template
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 PAGE = """\
 # Templates and queries in the emulator

@@ -33,7 +33,7 @@ def test_transcript_is_real(block: Block, tmp_path: Path) -> None:
         assert matches(printed, exchange.lines), f"$ {exchange.command}\n{printed}"
 
 
-@pytest.mark.slow(seconds=0.7)
+@pytest.mark.slow
 @pytest.mark.parametrize("block", marked(PRINTS), ids=name_of)
 def test_excerpt_is_real(block: Block, tmp_path: Path) -> None:
     """An excerpt is part of the output of its command, line by line."""

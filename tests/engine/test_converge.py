@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import OrphanQuery, Provider, ScaleSetSnapshot
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 
@@ -134,7 +134,7 @@ def test_large_deletion_ends_early() -> None:
     assert done.reports[0].awaits_approval
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_retry_before_the_deadline_is_awaited() -> None:
     """Capacity that can be tried again before the deadline is awaited."""
     full = CapacityLimit(instances=2, until=1800.0)
@@ -143,7 +143,7 @@ def test_retry_before_the_deadline_is_awaited() -> None:
     assert done.seconds > 1800
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_retry_after_the_deadline_is_not_awaited() -> None:
     """Capacity that can be tried again only after the deadline is not awaited."""
     provider = a_provider(capacity=(CapacityLimit(instances=0),))

@@ -35,7 +35,7 @@ from tests.harness.thorough import one_in
 if TYPE_CHECKING:
     from controller.spec.values import Fleet
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 LAG = 40.0
 """Longer than a pass and its restart, so that every second observation is outdated."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from controller.engine.pass_report import PassReport
 
-pytestmark = pytest.mark.slow(seconds=1)
+pytestmark = pytest.mark.slow
 
 
 def test_reports_share_their_memory(tmp_path: Path) -> None:

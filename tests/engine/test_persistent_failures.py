@@ -90,7 +90,7 @@ def test_slow_changes_end_at_the_timeout(seconds: float) -> None:
     assert run_in_time_of(provider.region.clock, passes).seconds <= 60
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_wait_outlasts_an_outage() -> None:
     """Passes that only check on new VMs are no failed attempts, so a short outage after them does not end the command."""
     provider = a_provider()

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import Provider
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 ENDINGS = (
     CreationOutcome.ALLOCATION_FAILED,

@@ -15,7 +15,7 @@ from tests.importing.source_files import POOL, SECRET, arm_template, terraform_s
 if TYPE_CHECKING:
     from tests.cli.command_line import Ran, Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def from_state(shell: Shell, state: Any, *words: str) -> Ran:

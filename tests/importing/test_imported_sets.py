@@ -26,7 +26,7 @@ from tests.importing.existing_sets import (
     vm_model,
 )
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WINDOWS = {
     "publisher": "MicrosoftWindowsServer",

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from tests.cli.command_line import Ran, Shell
 
 
-@pytest.mark.slow(seconds=4)
+@pytest.mark.slow
 def test_example(shell: Shell) -> None:
     """The commands print what the page shows, and the only requests that change old VMs deallocate and start each once."""
     spec = (ROOT / "examples" / "migration.yaml").read_text()
@@ -66,7 +66,7 @@ def test_example(shell: Shell) -> None:
     ]
 
 
-@pytest.mark.slow(seconds=0.6)
+@pytest.mark.slow
 def test_role_allows_the_requests() -> None:
     """The role has exactly the actions of the requests for old sets, and those for the locks and NICs of their group."""
     sent = set()

@@ -28,7 +28,7 @@ from tests.importing.test_takeover_story import run
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WORD = "Hunter2xyz"
 SETTINGS = {"commandToExecute": f"sh setup.sh {WORD}", "port": 80}
@@ -66,7 +66,7 @@ def test_password_of_a_state_is_not_copied(shell: Shell) -> None:
     assert (settings_in(ran.out), WORD in ran.out + ran.err) == ({"port": 80}, False)
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_state_hides_secrets_in_azure(shell: Shell) -> None:
     """What the state knows to be secret is also left out of what Azure returns."""
     with serving() as arm:

@@ -48,7 +48,7 @@ def as_inventory(resource: Any, related: dict[str, Any]) -> Inventory | None:
     )
 
 
-@pytest.mark.slow(seconds=4)
+@pytest.mark.slow
 def test_recorded_resources_are_described() -> None:
     """Each Flexible scale set and each VM gets a valid spec, which differs from it only in passwords, as a comment says."""
     related, count = recorded_resources(), 0

@@ -33,7 +33,7 @@ def run(shell: Shell, arm: Arm, *words: str) -> Ran:
     return shell.run(*words, env={"EVENKEEL_PROVIDER": "azure", "EVENKEEL_ARM_URL": arm.url})
 
 
-@pytest.mark.slow(seconds=1.5)
+@pytest.mark.slow
 def test_twelve_vms_are_taken_over(shell: Shell, arm: Arm) -> None:
     """The commands of the page print what it shows, and only one of them sends changes: the tags of twelve VMs."""
     shop = Shop(arm.emulator)
@@ -59,7 +59,7 @@ def test_twelve_vms_are_taken_over(shell: Shell, arm: Arm) -> None:
     assert (again.code, again.out, again.err.count("skipped: the fleet")) == (1, "", 2)
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_all_names_give_one_spec(shell: Shell, arm: Arm) -> None:
     """Name, ARM id, state and template lead to the scale set as it is in Azure, whatever the files say."""
     shop = Shop(arm.emulator)
@@ -85,7 +85,7 @@ def test_all_names_give_one_spec(shell: Shell, arm: Arm) -> None:
     assert not (shell.folder / "specs").exists()
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_exported_ids_exist(shell: Shell, arm: Arm) -> None:
     """Each exported id is that of a resource. A VM that Evenkeel does not manage is left out."""
     shop = Shop(arm.emulator)

@@ -17,7 +17,7 @@ from tests.released.probes import (
 from tests.released.releases import Release
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_commands_take_their_options(release: Release) -> None:
     """Commands have the same arguments, options and choices, and require nothing new."""
     assert release.broken(command_line.commands) == []
@@ -39,7 +39,7 @@ def test_exit_codes_are_unchanged(release: Release) -> None:
     assert release.broken(exit_codes.exit_codes) == []
 
 
-@pytest.mark.slow(seconds=4)
+@pytest.mark.slow
 def test_exit_codes_of_processes(release: Release) -> None:
     """A signal, a closed pipe and a region file in use lead to the same exit codes."""
     assert release.broken(exit_codes.exit_codes_of_processes) == []
@@ -57,7 +57,7 @@ def test_evidence_has_its_documents(release: Release) -> None:
     assert release.broken(regions.evidence_bundle) == []
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 def test_emulator_answers_alike(release: Release) -> None:
     """The emulator answers a client's requests with the same status, keys and types."""
     assert release.broken(emulator.emulator_requests) == []

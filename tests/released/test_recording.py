@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=30, waits=True)
+@pytest.mark.slow
 def test_program_stores_all_files_again(tmp_path: Path) -> None:
     """From the inputs of the last release, the current program stores the same kinds of files, and git sees them."""
     stored = copied(FOLDERS[-1], tmp_path).copy / "stored"

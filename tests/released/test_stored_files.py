@@ -16,7 +16,7 @@ from tests.released.probes import (
 )
 from tests.released.releases import Release
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def test_region_file_is_read(release: Release) -> None:
@@ -64,25 +64,25 @@ def test_saved_completion_script_works(release: Release) -> None:
     assert release.broken(completion.completion_scripts) == []
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 def test_state_directory_is_read(release: Release) -> None:
     """A daemon continues from a state directory, with the last valid specs of broken and missing files, and serves the same routes and metrics."""
     assert release.broken(daemons.state_directory) == []
 
 
-@pytest.mark.slow(seconds=3)
+@pytest.mark.slow
 def test_approved_revision_is_accepted(release: Release) -> None:
     """A daemon remembers the last commit, refuses an older one, and accepts it with the stored token."""
     assert release.broken(daemons.approved_revision) == []
 
 
-@pytest.mark.slow(seconds=3)
+@pytest.mark.slow
 def test_emulator_region_is_read(release: Release) -> None:
     """The emulator serves the resources of its region file, and the controller observes them over ARM."""
     assert release.broken(emulator.emulator_region) == []
 
 
-@pytest.mark.slow(seconds=4)
+@pytest.mark.slow
 def test_held_leases_are_respected(release: Release) -> None:
     """A lease that a process of the release holds keeps the current program from the fleet."""
     assert release.broken(leases.leases) == []

@@ -7,7 +7,7 @@ import pytest
 from tests.released.probes import unfinished
 from tests.released.releases import Release
 
-pytestmark = pytest.mark.slow(seconds=1)
+pytestmark = pytest.mark.slow
 
 
 def test_rollout_is_completed_or_undone(release: Release) -> None:
@@ -45,7 +45,7 @@ def test_migration_is_completed_or_undone(release: Release) -> None:
     assert release.broken(unfinished.unfinished_migration) == []
 
 
-@pytest.mark.slow(seconds=3)
+@pytest.mark.slow
 def test_wave_waits_for_the_bake_time(release: Release) -> None:
     """A later wave begins only after the bake time of the earlier one."""
     assert release.broken(unfinished.unfinished_waves) == []

@@ -57,7 +57,7 @@ def environment(home: Path) -> dict[str, str]:
     }
 
 
-@pytest.mark.slow(seconds=5, waits=True)
+@pytest.mark.slow
 @pytest.mark.parametrize(("folder", "case"), cases())
 def test_situation(folder: Path, case: dict[str, object], tmp_path: Path) -> None:
     """The commands of a situation show what a user expects."""

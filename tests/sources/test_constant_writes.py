@@ -118,7 +118,7 @@ def test_inconsistent_sets_are_detected() -> None:
         check_state(two)
 
 
-@pytest.mark.slow(seconds=8)
+@pytest.mark.slow
 def test_git_reads_are_consistent(tmp_path: Path) -> None:
     """After commits, resets, checkouts and forced pushes, each accepted set is from a single commit."""
     writer = GitWriter(tmp_path, Random(SEED))
@@ -128,7 +128,7 @@ def test_git_reads_are_consistent(tmp_path: Path) -> None:
     assert counts["states"] > ROUNDS // 10
 
 
-@pytest.mark.slow(seconds=6)
+@pytest.mark.slow
 def test_link_reads_are_consistent(tmp_path: Path) -> None:
     """When a link is replaced and old directories are deleted, each accepted set is from a single directory."""
     clock = WallClock()
@@ -139,7 +139,7 @@ def test_link_reads_are_consistent(tmp_path: Path) -> None:
     assert counts["states"] > ROUNDS // 10
 
 
-@pytest.mark.slow(seconds=20, waits=True)
+@pytest.mark.slow
 def test_directory_reads_are_consistent(tmp_path: Path) -> None:
     """After interrupted copies, saves by editors and deletions, each accepted set is from a single state."""
     clock = WallClock()

@@ -16,7 +16,7 @@ from tests.harness.source_files import ROOT
 from tests.sources.source_setup import Repository, error_of, replicas, run, snapshot, spec, write
 from tests.spec.spec_texts import WEB
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WITH_FILE = WEB.replace("    os: Linux", "    os: Linux\n    userData: {file: boot/first.sh}")
 
@@ -269,7 +269,7 @@ def read_in_process(path: Path, **environment: str) -> str:
     return run(sys.executable, "-c", program, str(path), PYTHONPATH=str(ROOT), **environment)
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_git_environment_variables_are_ignored(tmp_path: Path) -> None:
     """``GIT_DIR`` and similar environment variables have no effect."""
     wanted, other = Repository(tmp_path / "wanted"), Repository(tmp_path / "other")
@@ -279,7 +279,7 @@ def test_git_environment_variables_are_ignored(tmp_path: Path) -> None:
     assert read_in_process(wanted.path, **variables) == "[1]"
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_missing_git_is_an_error(tmp_path: Path) -> None:
     """If git is not installed, the error says so and names the alternative."""
     Repository(tmp_path).commit(a=1)
@@ -287,7 +287,7 @@ def test_missing_git_is_an_error(tmp_path: Path) -> None:
     assert "Install git, or read the files in the work tree with `--source plain`" in found
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_repository_of_root_is_read(tmp_path: Path) -> None:
     """A service with a user of its own reads a checkout of root, although git distrusts other owners."""
     Repository(tmp_path / "fleets").commit(a=1)

@@ -49,7 +49,7 @@ def running_daemon(place: Path, *arguments: str) -> Iterator[Callable[..., dict[
             process.wait()
 
 
-@pytest.mark.slow(seconds=8, waits=True)
+@pytest.mark.slow
 def test_source_errors_are_logged(tmp_path: Path) -> None:
     """A missing source, an error in a spec and a frozen fleet are logged."""
     write(tmp_path / "specs" / "a.yaml", spec("a", 1).replace("replicas", "replica"))
@@ -59,7 +59,7 @@ def test_source_errors_are_logged(tmp_path: Path) -> None:
         assert str(line(event="spec")["place"]).startswith("specs/a.yaml:")
 
 
-@pytest.mark.slow(seconds=15, waits=True)
+@pytest.mark.slow
 def test_source_options_are_used(tmp_path: Path) -> None:
     """``--source`` and ``--ref`` select the commit, the branch or the files in the work tree."""
     repository = Repository(tmp_path)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from controller.spec.values import Fleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 HEAD = "apiVersion: evenkeel/v1alpha1\nkind: FleetDefaults\n"
 

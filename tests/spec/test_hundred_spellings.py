@@ -27,7 +27,7 @@ def plan_of(content: str | bytes) -> Plan:
     return replace(plan(specs.fleets[0], observed(exists=False), Memory(), NOW), hash="")
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["web", "workers", "quorum"])
 def test_hundred_spellings_have_one_plan(name: str) -> None:
     """A hundred other spellings of an example give no diagnostics and the same plan."""

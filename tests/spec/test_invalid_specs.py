@@ -41,7 +41,7 @@ def test_error_freezes_fleet(invalid: InvalidSpec) -> None:
     assert specs.broken[0].file == "0.yaml"
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_all_errors_in_one_run(tmp_path: Path) -> None:
     """One run over a directory reports the errors of all its files."""
     for number, invalid in enumerate(INVALID_SPECS):

@@ -135,7 +135,7 @@ def test_date_includes_whole_day(entry: str, start: str, end: str) -> None:
     assert fleet_of(spec(window(entry))).update.windows == values.Windows((expected,))
 
 
-@pytest.mark.slow(seconds=0.7)
+@pytest.mark.slow
 def test_zones_without_system_database() -> None:
     """On a host without a time zone database, zones are found, also in another letter case."""
     program = (

@@ -13,7 +13,7 @@ from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
 from tests.spec.spec_texts import WEB, compiled
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 LINES = WEB.splitlines(keepends=True)
 FRAGMENTS = st.sampled_from(

@@ -45,7 +45,7 @@ def test_schema_file_is_current() -> None:
     assert json.loads((SPECS / "fleet.schema.json").read_text()) == spec_schema()
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_schema_is_valid() -> None:
     """The schema conforms to its dialect, and its example conforms to the schema."""
     jsonschema.Draft202012Validator.check_schema(spec_schema())

@@ -91,7 +91,7 @@ def test_positions_of_values() -> None:
     assert (value.span.line, value.span.column, value.span.end_column) == (2, 10, 12)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @LOADERS
 def test_open_brackets_are_rejected(loader: type) -> None:
     """60,000 opening brackets are rejected in less than a second."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from playwright.async_api import Page
 
-pytestmark = pytest.mark.slow(seconds=5)
+pytestmark = pytest.mark.slow
 Seen = dict[str, str]
 """The HTML of pages by their names. They are examined in one document, because axe-core loads slowly."""
 VM, LONG = "web-000001", "payments-frontend-europe-west-production-blue"

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from controller.engine.daemon.state_store import FleetState
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 PAGES = Pages()
 BROKEN = Freeze(FreezeReason.SPEC_BROKEN, "unknown field `replica`")
@@ -232,7 +232,7 @@ class CountingThreads(ThreadPoolExecutor):
         return super().submit(counted)
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 def test_start_page_is_prepared_when_ready() -> None:
     """Templates are compiled in a thread once the daemon is ready, so that the first page takes little more than a later one."""
     setup, threads = many_fleets(20, 20), CountingThreads()

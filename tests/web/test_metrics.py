@@ -192,7 +192,7 @@ def test_frozen_fleet_has_its_reason() -> None:
     assert value(metrics, "evenkeel_fleet_frozen", fleet="web", reason="SpecBroken") == 1
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_labels_contain_no_vm_names() -> None:
     """No label contains the name of a VM, which would create a time series for each."""
     text = all_metrics().text().decode()

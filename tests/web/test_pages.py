@@ -43,7 +43,7 @@ def health_by_name(setup: StateSetup) -> dict[str, FleetHealth]:
     return {row.state.name: row.health for row in fleet_rows(setup.store.view())}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_each_fleet_has_a_status() -> None:
     """A freeze is shown first, then a missing approval, blocked changes, progress, and Ready."""
     statuses = {name: health.status for name, health in health_by_name(mixed_fleets()).items()}
@@ -78,7 +78,7 @@ def test_warnings_of_sources_are_shown() -> None:
     assert "web.yaml differs from the commit: use <code>--source plain</code></li>" in page
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_problems_have_remedies_and_next_steps() -> None:
     """A fleet with a problem shows what a person can do and what the daemon does next."""
     health = health_by_name(mixed_fleets())
@@ -89,7 +89,7 @@ def test_problems_have_remedies_and_next_steps() -> None:
     assert (health["mail"].next_step, health["mail"].remedy) == ("", "")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_freeze_is_explained_once() -> None:
     """A frozen fleet shows the detail of its freeze, which includes the remedy, only at the top of its page."""
     setup = mixed_fleets()
@@ -138,7 +138,7 @@ def test_suspended_fleet_is_not_ready() -> None:
     assert page.count("the fleet is suspended by its spec") == 1
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_heading_links_to_problems() -> None:
     """Fleets with problems, and no others, are linked below the heading, the most severe first."""
     page = PAGES.index(mixed_fleets().store.view(), NOW)
@@ -260,7 +260,7 @@ def test_accepted_creations_are_in_progress() -> None:
     assert accepted.count(">ScaleOut<") == 2
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_search_finds_names_statuses_and_labels() -> None:
     """A fleet is found if its card contains every word of the search."""
     view = mixed_fleets().store.view()
@@ -269,7 +269,7 @@ def test_search_finds_names_statuses_and_labels() -> None:
     assert "No fleet matches" in PAGES.index(view, NOW, query="nothing at all")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_search_finds_vms() -> None:
     """On a fleet's page a VM is found if its row contains every word of the search."""
     view = mixed_fleets().store.view()
@@ -283,7 +283,7 @@ def test_search_finds_vms() -> None:
     assert "No VM matches" in PAGES.fleet(view, NOW, "queue", query="spot")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_vm_page_shows_blocker_and_plan() -> None:
     """The page of a VM shows whether it may be deleted, by which rule, and its planned change."""
     view = mixed_fleets().store.view()
@@ -295,7 +295,7 @@ def test_vm_page_shows_blocker_and_plan() -> None:
     assert "does not exist yet" in planned
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_fleet_page_has_two_addresses() -> None:
     """A fleet's page is found by name and by ARM id; an unknown fleet or VM is an error."""
     view = mixed_fleets().store.view()

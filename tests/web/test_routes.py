@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from aiohttp import ClientResponse
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 OTHER_ROUTES = ("api/v1/fleets", "api/v1/events", "metrics", "readyz?verbose")
 """Linked routes that do not belong to the status page."""

@@ -41,7 +41,7 @@ from tests.web.test_metrics import metrics_of, value
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WIDE = Screen(colour=False, unicode=True, width=400)
 DRAIN = {"hooks": ["consul"], "timeoutMinutes": 5}

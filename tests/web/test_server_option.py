@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 BROKEN = Freeze(
     FreezeReason.SPEC_BROKEN,
@@ -263,7 +263,7 @@ def test_wait_ignores_state_before_an_edit(shell: Shell) -> None:
     assert "fleet web: its spec has just changed" in ran.err
 
 
-@pytest.mark.slow(seconds=1.5)
+@pytest.mark.slow
 def test_wait_remembers_fleets_across_restart(shell: Shell) -> None:
     """``wait`` does not succeed because a restarted daemon does not list an unfinished fleet yet."""
     web, api = ({"name": "web", "exists": True}, {"name": "api", "exists": False})

@@ -15,7 +15,7 @@ from tests.web.lifecycle_setup import Lifecycle
 from tests.web.test_same_facts import WIDE
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_vm_in_a_failed_zone() -> None:
     """The VM of a failed zone has the state Unknown and is drawn as not ready; its JSON keeps the state and gets a key."""
     life = Lifecycle()

@@ -14,7 +14,7 @@ from tests.cli.command_line import Shell
 from tests.harness.builders import NOW
 from tests.sources.source_setup import Repository
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 TRAIL = "state/audit.jsonl"
 

@@ -37,7 +37,7 @@ def wait_until_idle(url: str) -> None:
     wait_for(is_idle, 60)
 
 
-@pytest.mark.slow(seconds=8, waits=True)
+@pytest.mark.slow
 def test_commands_share_the_trail_of_a_daemon(shell: Shell) -> None:
     """The daemon carries out what apply writes, another host cannot apply past it, and all records are in one intact trail."""
     spec = (shell.folder / shell.spec(replicas=1)).read_text()

@@ -14,7 +14,7 @@ from controller.cli.commands.completion import VARIABLE
 from controller.cli.options.fleet_names import names_in
 from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 _PROGRAM = "from controller.cli.main import main; main()"
 
@@ -79,7 +79,7 @@ def test_completions(shell: Shell, words: tuple[str, ...], offered: list[str]) -
     assert complete(shell.folder, *words) == offered
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_names_from_other_paths(shell: Shell) -> None:
     """Fleet names are read from --specs or EVENKEEL_SPECS."""
     shell.spec("web")
@@ -107,7 +107,7 @@ def test_names_in_files(tmp_path: Path, text: str, names: list[str]) -> None:
     assert names_in([str(tmp_path), str(tmp_path / "absent.yaml")]) == names
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_completion_with_many_specs(shell: Shell) -> None:
     """Among 300 spec files, completion finds the hundred names with a prefix."""
     for number in range(300):

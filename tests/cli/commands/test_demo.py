@@ -12,7 +12,7 @@ from tests.cli.golden_transcripts import check_transcript, longest_line
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def test_output_of_the_demo(shell: Shell) -> None:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_commands_tell_equal_names_apart(tmp_path: Path) -> None:
     """``reconcile`` manages both fleets, and each command finds one of them as ``GROUP/NAME``."""
     shell = Shell(tmp_path)

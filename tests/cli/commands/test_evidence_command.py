@@ -12,7 +12,7 @@ import pytest
 
 from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 FILES = {
     "audit",

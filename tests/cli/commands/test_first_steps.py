@@ -31,7 +31,7 @@ SUBSCRIPTION = "12345678-0000-0000-0000-000000000000"
 SUBNET = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/net/providers/Microsoft.Network/virtualNetworks/v/subnets/s"
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_install_page_is_true(shell: Shell) -> None:
     """In an empty directory, the commands of the page print what it shows."""
     shown = [
@@ -48,7 +48,7 @@ def test_install_page_is_true(shell: Shell) -> None:
     check_transcript("first-spec", (shell.folder / "specs/web.yaml").read_text())
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_examples_of_the_help_work(shell: Shell, tmp_path: Path) -> None:
     """Each command that the help suggests works in an empty directory of its own."""
     examples = re.findall(r"^ +evenkeel (.*)$", shell.run("--help").out, re.MULTILINE)
@@ -59,7 +59,7 @@ def test_examples_of_the_help_work(shell: Shell, tmp_path: Path) -> None:
         assert Shell(folder).run(*shlex.split(example, comments=True)).code == 0, example
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_defaults_give_a_valid_spec(shell: Shell) -> None:
     """Without a terminal the defaults are named and used. The spec fits its schema, also with its optional lines."""
     assert "using --name web --replicas 3 --location westeurope" in shell.run("init").err
@@ -74,7 +74,7 @@ def test_defaults_give_a_valid_spec(shell: Shell) -> None:
     assert (count, shell.run("validate", shell.write("full.yaml", full)).out) == (3, "")
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_options_leave_no_placeholder(shell: Shell) -> None:
     """With a subnet and a key the spec is complete. A region without zones gets fault domains."""
     key = shell.write("id.pub", f"{KEY} #1: x\n")
@@ -105,7 +105,7 @@ def test_options_leave_no_placeholder(shell: Shell) -> None:
     assert "placeholder" not in text
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_init_overwrites_nothing(shell: Shell) -> None:
     """An existing spec or link is an error, and an existing schema is kept."""
     shell.write("specs/web.yaml", "mine")
@@ -145,7 +145,7 @@ def test_invalid_option_writes_nothing(shell: Shell, option: str, value: str) ->
     assert not (shell.folder / "specs").exists()
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 @pytest.mark.parametrize(("typed", "code"), [("My DB\ndb\n5\n\n", 0), ("db\n\x04", 130)])
 def test_questions_on_a_terminal(tmp_path: Path, typed: str, code: int) -> None:
     """An invalid answer is asked for again, an empty one is the default, and Ctrl-D writes nothing."""
@@ -183,21 +183,21 @@ def test_code_is_explained_as_json(shell: Shell) -> None:
     assert list(shell.folder.iterdir()) == []
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_remedies_are_printed_whole(shell: Shell) -> None:
     """No part of a remedy is mistaken for a secret."""
     for code in one_in(8, list(Code)):
         assert REMEDIES[code] in " ".join(shell.run("explain", code).out.split()), code
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_fleet_named_like_a_code(shell: Shell) -> None:
     """A fleet called ``ek0605`` is still explained."""
     shell.spec("ek0605")
     assert "ek0605-000001" in shell.run("explain", "ek0605").out
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_manual_page_is_complete(shell: Shell) -> None:
     """The page has each command and code, uses only known requests, and has no hyphen that man would change."""
     page = shell.run("man").out

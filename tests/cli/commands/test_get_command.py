@@ -14,7 +14,7 @@ from controller.core.acceptance.selector import parse_selector
 from tests.cli.command_line import Shell
 from tests.cli.golden_transcripts import check_transcript
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(name="two")

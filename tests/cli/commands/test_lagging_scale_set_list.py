@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.messages import Reply, Request
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=2)
+pytestmark = pytest.mark.slow
 
 
 class LaggingList(Recorder):

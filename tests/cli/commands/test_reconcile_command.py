@@ -13,7 +13,7 @@ from tests.cli.golden_transcripts import check_transcript, longest_line
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 _FIRST_LINE = "evenkeel: simulated region kept in .evenkeel/region.json (no --provider given)"
 
@@ -303,7 +303,7 @@ def test_saved_plan_without_its_spec(shell: Shell) -> None:
     assert "It includes web" in " ".join(ran.err.split())
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_large_scale_in_needs_approval(shell: Shell) -> None:
     """A large scale-in waits for approval, and continues with the token."""
     path = shell.converged(replicas=40)

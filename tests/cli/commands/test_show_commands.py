@@ -11,7 +11,7 @@ from tests.cli.golden_transcripts import check_transcript, longest_line
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.slow

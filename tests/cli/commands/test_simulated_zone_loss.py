@@ -13,7 +13,7 @@ from tests.harness.thorough import one_in
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 GROW = "repair: {zoneLoss: Grow, graceMinutes: 3}"
 SHORT = ("--lose-zone", "2", "--hours", "0.25", "--resync", "120")

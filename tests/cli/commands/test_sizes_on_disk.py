@@ -13,7 +13,7 @@ from tests.cli.commands.test_azure_commands import serving
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 
 def test_lifted_restriction_counts_at_once(shell: Shell) -> None:

@@ -7,7 +7,7 @@ import pytest
 from controller.cli.options.wait_conditions import parse_goal
 from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def test_waits_for_running_changes(shell: Shell) -> None:

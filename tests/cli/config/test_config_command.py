@@ -13,7 +13,7 @@ from controller.cli.config import config_file
 from tests.cli.command_line import Shell
 from tests.harness.fakes.daemon_process import AS_SERVICE
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 FILE = """\
 provider: simulated
@@ -81,7 +81,7 @@ def test_file_is_never_read_by_default(shell: Shell) -> None:
     assert main._SYSTEM_FILE == config_file.SYSTEM_FILE
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_closed_system_directory_is_no_error(tmp_path: Path) -> None:
     """Users who must not read /etc/evenkeel, which contains the specs of the service, can run all commands."""
     (tmp_path / "etc").mkdir(mode=0)

@@ -83,7 +83,7 @@ def test_long_table_is_shortened() -> None:
     assert "Plan: 1000 to add" in text
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_many_fleets_are_shortened() -> None:
     """If there are many fleets, some are shortened to one line, and none is omitted."""
     text = plan_markdown([many(60)] * 50)
@@ -93,7 +93,7 @@ def test_many_fleets_are_shortened() -> None:
     assert text.count("<details") == text.count("</details>")
 
 
-@pytest.mark.slow(seconds=0.7)
+@pytest.mark.slow
 def test_too_many_fleets_are_counted() -> None:
     """Fleets that do not fit as one line are counted."""
     text = plan_markdown([many(1)] * 3_000)

@@ -27,7 +27,7 @@ from tests.cli.output import example_plans
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 _OBSERVED = example_plans.observed(example_plans.member(1))
 _PLAN = example_plans.plan(

@@ -99,7 +99,7 @@ def lost(fleet: Fleet, seen: Observed, victims: Sequence[str], answers: set[Answ
     return f"{left} of {len(present)} are left, and {wanted} are wanted" if is_wrong else ""
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 20_000 if THOROUGH else 400, 200))
 def test_edits_leave_enough_serving_vms(first: int) -> None:
     """With all approvals, at most one in twenty VMs is missing, and the guard accepts the plan."""

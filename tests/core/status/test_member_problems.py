@@ -113,7 +113,7 @@ def test_duration_is_not_the_age(state: dict[str, Any], wanted: str) -> None:
     assert state_words(problem, NOW) == wanted
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_duration_outlives_a_restart(tmp_path: Path) -> None:
     """A new process continues the duration of a state, unless nothing was observed for more than an hour."""
     setup = Audited(tmp_path).converge()
@@ -128,7 +128,7 @@ def test_duration_outlives_a_restart(tmp_path: Path) -> None:
     assert found == ["an unknown time", "at least 20m", "an unknown time"]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_stop_on_request_needs_nobody(tmp_path: Path) -> None:
     """A VM that a person has stopped with the command is named, and needs no attention."""
     shell = Shell(tmp_path)
@@ -140,7 +140,7 @@ def test_stop_on_request_needs_nobody(tmp_path: Path) -> None:
     assert {one["type"]: one["status"] for one in status["conditions"]}["NeedsAttention"] == "False"
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_card_names_the_vm() -> None:
     """While its fleet grows, the card, the fleet's page and the VM's page name a stopped VM with cause and remedy."""
     setup, pages = StateSetup(), Pages()

@@ -23,7 +23,7 @@ from tests.harness.builders import NOW, a_fleet, members_in, observed
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.sources.source_setup import Repository, run, spec
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 HEADER = "x-ms-correlation-request-id"
 

@@ -25,7 +25,7 @@ from tests.engine.reconcile_setup import a_provider, all_passes, fail, run, web
 from tests.harness.builders import NOW, REF
 from tests.harness.source_files import ROOT
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WEEKS = 3 * 7 * 86_400.0
 

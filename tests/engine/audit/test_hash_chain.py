@@ -57,7 +57,7 @@ def test_unmodified_chain_has_no_breaks() -> None:
     assert str(found.last) == f"{RECORDS}:{found.last.hash}"
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize("number", range(RECORDS))
 def test_modified_byte_is_found(number: int) -> None:
     """If any single byte of a record is changed, removed or repeated, the chain has a break there."""
@@ -137,7 +137,7 @@ def test_other_json_form_is_found() -> None:
         assert len(breaks([text])) == 1
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_random_damage_is_found() -> None:
     """Random bytes written anywhere in the file are found."""
     seed = 7

@@ -18,7 +18,7 @@ from tests.engine.audit.history_setup import Audited
 from tests.engine.reconcile_setup import a_provider, all_passes, fail, run, web
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 WEEK = 7 * 86_400.0
 

@@ -26,7 +26,7 @@ from tests.harness.fakes.daemon_process import write_spec
 from tests.web.region_clock import SteppedClock
 from tests.web.state_setup import StateSetup
 
-pytestmark = pytest.mark.slow(seconds=0.4)
+pytestmark = pytest.mark.slow
 
 
 def words(text: str) -> str:

@@ -394,7 +394,7 @@ trail.close()
 """
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize("room", [0, 8, 100])
 def test_full_disk_fails_closed_and_recovers(tmp_path: Path, room: int) -> None:
     """On a full disk nothing counts as recorded; delayed records are written first when there is space."""

@@ -16,7 +16,7 @@ from tests.harness.fakes.daemon_process import write_spec
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 HOURS = timedelta(hours=2)
 

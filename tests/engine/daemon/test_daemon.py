@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from providers.base import InstanceRequest, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
     from providers.simulated.provider import SimulatedProvider
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def test_new_fleets_converge() -> None:
@@ -148,7 +148,7 @@ def test_fleet_without_spec_is_not_changed() -> None:
     assert len(list(setup.region.world.vms)) == 6
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_failing_fleet_backs_off() -> None:
     """While every observation fails, passes become less frequent, at most one in five minutes."""
     fault = CallFault(Call.OBSERVE, CallFailure.TRANSIENT, times=10_000)
@@ -228,7 +228,7 @@ class ThrottlingProvider(RecordingProvider):
         return await super().observe(ref, names, leftovers)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 3))]
 )
@@ -318,7 +318,7 @@ def test_hanging_pass_times_out() -> None:
     assert "cancelled after 15 minutes" in report.error_messages[0]
 
 
-@pytest.mark.slow(seconds=6)
+@pytest.mark.slow
 def test_many_fleets_are_observed_less_often() -> None:
     """With a thousand idle fleets, resyncs stay below a fifth of Azure's limit, first passes below four fifths, and the state says why.
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from benchmarks.scale.virtual_azure import VirtualDaemon
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 SIZE = Size(fleets=10, members=2)
 

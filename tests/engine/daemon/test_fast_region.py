@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 
-pytestmark = pytest.mark.slow(seconds=0.6)
+pytestmark = pytest.mark.slow
 
 SPEED = 1000.0
 

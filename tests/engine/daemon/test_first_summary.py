@@ -19,7 +19,7 @@ from tests.engine.daemon.test_summary_watch import RESYNC, Counter
 if TYPE_CHECKING:
     from tests.engine.daemon.daemon_setup import DaemonSetup
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 FLEETS = [fleet_named(f"fleet-{number}", 0) for number in range(150)]
 UNREAD = Freeze(FreezeReason.NOT_READ_YET, "specs has not been read")

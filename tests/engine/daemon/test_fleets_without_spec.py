@@ -19,7 +19,7 @@ from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.fakes.daemon_process import write_spec
 from tests.harness.fakes.fake_arm import Reply, an_error, azure_setup
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 FORMER = ScaleSetRef(SUBSCRIPTION, "old-rg", "web", "westeurope")
 OTHER_TEAM = manager.ManagerRecord("other", "host", "", "", NOW, NOW + timedelta(hours=9))

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-@pytest.mark.slow(seconds=25, waits=True)
+@pytest.mark.slow
 def test_killed_daemon_is_continued(tmp_path: Path) -> None:
     """After each ``kill -9`` the next process continues: never too many or too few VMs, and a valid audit trail.
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from providers.middleware import Change
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 

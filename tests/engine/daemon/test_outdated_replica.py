@@ -27,7 +27,7 @@ from tests.engine.daemon.test_other_controllers import (
 )
 from tests.engine.reconcile_setup import a_provider
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SHARED = replace(NEW, is_shared=True)
 

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
 FAST = ("specs", "--speed", "30")
 
 
-@pytest.mark.slow(seconds=10, waits=True)
+@pytest.mark.slow
 def test_daemon_from_start_to_end(tmp_path: Path) -> None:
     """The daemon creates a fleet, serves its state, applies an edit, and ends cleanly with a valid audit trail."""
     write_spec(tmp_path / "specs", "web", 3)
@@ -117,7 +117,7 @@ def test_open_pages_do_not_delay_shutdown(tmp_path: Path) -> None:
     assert '"event": "stopped"' in process.output
 
 
-@pytest.mark.slow(seconds=8, waits=True)
+@pytest.mark.slow
 def test_daemon_is_ready_without_azure(tmp_path: Path) -> None:
     """While Azure cannot be reached, the daemon is alive and ready, and readiness check and page say why."""
     write_spec(tmp_path / "specs", "web", 3)
@@ -149,7 +149,7 @@ def put_back(kept: Path, place: Path) -> None:
             kept.rename(place)
 
 
-@pytest.mark.slow(seconds=10, waits=True)
+@pytest.mark.slow
 def test_missing_state_directory_stops_changes(tmp_path: Path) -> None:
     """While its state directory is missing, the daemon reports that and changes nothing; then it continues."""
     write_spec(tmp_path / "specs", "web", 1)

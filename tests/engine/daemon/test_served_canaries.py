@@ -112,7 +112,7 @@ def wait_until_ready(process: Process) -> str:
     return url
 
 
-@pytest.mark.slow(seconds=15)
+@pytest.mark.slow
 def test_daemon_shows_no_secrets(shell: Shell) -> None:
     """Routes, log, audit trail, state directory and evidence bundle have no secrets, with valid and with broken specs."""
     with daemon(shell.folder, "specs", *QUIET, **VARIABLES) as process:
@@ -143,7 +143,7 @@ def test_daemon_shows_no_secrets(shell: Shell) -> None:
     assert stat.S_IMODE(kept.stat().st_mode) == 0o600
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_azure_errors_show_no_secrets(shell: Shell) -> None:
     """Secrets in error messages of Azure appear in no page, API, metric, log or audit trail."""
     with (

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import InstanceRequest, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SILENT = "northeurope"
 TIMEOUT_SECONDS = 120.0

@@ -18,7 +18,7 @@ from tests.harness.builders import NOW, a_fleet
 if TYPE_CHECKING:
     from controller.spec.values import Fleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 HOUR = 3600.0
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from providers.summary import VmSummary
     from tests.engine.daemon.daemon_setup import DaemonSetup
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 RESYNC = 10.0
 """With this interval, nine fleets are too many."""

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from benchmarks.scale.virtual_azure import VirtualDaemon
 
-pytestmark = pytest.mark.slow(seconds=1)
+pytestmark = pytest.mark.slow
 
 SIZE = Size(fleets=40, members=1)
 NAMES = [fleet_name(number) for number in range(SIZE.fleets)]

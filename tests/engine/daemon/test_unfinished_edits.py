@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from controller.core.model.hooks import HookAnswer, HookCall
     from controller.spec.values import Fleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NO_DELETION = (
     "  suspend: [{process: delete, until: 2030-01-01T00:00:00Z, owner: ann, reason: audit}]\n"

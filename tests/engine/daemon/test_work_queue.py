@@ -20,7 +20,7 @@ from tests.harness.virtual_time import run_in_time_of
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
     from controller.engine.execute.steps import Execution
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from providers.base import ScaleSetSnapshot
     from providers.simulated.provider import SimulatedProvider
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def after_the_plan(
@@ -174,7 +174,7 @@ def test_missing_vms_replace_no_removed_pool() -> None:
     assert names(report.outcomes, Verb.DELETE) == []
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_missing_vm_stops_the_batch() -> None:
     """If a selected VM no longer exists, nothing is deleted, because the plan counted missing VMs."""
     provider = converged_provider(web(6))

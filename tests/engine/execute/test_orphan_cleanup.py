@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from providers.base import OrphanedResource, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
     from providers.simulated.provider import SimulatedProvider
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 HALF_AN_HOUR = 1800.0
 NIC = f"{REF.resource_group_id}/providers/Microsoft.Network/networkInterfaces/web-000001-nic"

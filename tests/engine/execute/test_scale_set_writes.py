@@ -146,7 +146,7 @@ def test_conflict_after_a_pass_is_harmless() -> None:
     assert summarize(one_pass(web(2), provider).outcomes) == ["settle +"]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_deleted_name_is_never_used_again() -> None:
     """The number of a failed VM is resolved before its deletion, so no later VM gets its name.
 

@@ -32,7 +32,7 @@ from tests.harness.virtual_time import run_in_time_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 FLEET = web()
 DRAIN = HookCall("h", HookPhase.DRAIN, "d-4", member="web-000004", pool="spot", deadline=NOW)

@@ -159,7 +159,7 @@ class LeaseContract:
 
         self.run(place, story())
 
-    @pytest.mark.slow(seconds=25, waits=True)
+    @pytest.mark.slow
     def test_lease_expires(self, place: Place) -> None:
         """Guarantees 2 and 4: a lease that is not renewed expires, is listed as free, and can be acquired."""
 

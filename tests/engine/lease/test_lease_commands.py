@@ -93,7 +93,7 @@ def test_locks_are_for_single_fleets(shell: Shell, arm: Arm) -> None:
     assert shell.run("reconcile", shell.spec(), "--lease", "none", *arm.options()).code == 0
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 def test_dry_run_takes_no_lease(shell: Shell, arm: Arm, azurite: Azurite) -> None:
     """A dry run plans while another process has the fleet, creates no lock and sends no write."""
     address = azurite.container("dry-run")
@@ -124,7 +124,7 @@ def test_missing_lock_directory_stops(shell: Shell, arm: Arm) -> None:
     assert changes(arm) == set()
 
 
-@pytest.mark.slow(seconds=18, waits=True)
+@pytest.mark.slow
 def test_lease_is_released_at_the_end(shell: Shell, arm: Arm, azurite: Azurite) -> None:
     """A command with a lease changes the fleet, and another one gets it as soon as the command has ended."""
     address = azurite.container("given-back")

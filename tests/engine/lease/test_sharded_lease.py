@@ -17,7 +17,7 @@ from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_processes import KEYS, TIMES, World, a_holder
 from tests.harness.thorough import one_in
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 ALL = set(range(SHARDS))
 TAKEOVER_SECONDS = 60
@@ -49,7 +49,7 @@ def test_single_daemon_acquires_all() -> None:
     asyncio.run(story())
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_new_process_gets_its_share() -> None:
     """A second process is refused at first and gets its share after the minimum uptime; then no shard moves."""
 
@@ -229,7 +229,7 @@ def test_crash_loop_gets_no_shards() -> None:
     asyncio.run(story())
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_claims_of_ended_processes_are_removed() -> None:
     """The claims of an ended process are removed after a while; those of a running one stay."""
 
@@ -298,7 +298,7 @@ class AlwaysFailing(random.Random):
         return seq[0]  # type: ignore[index]  # a sequence
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_store_failures_never_allow_two_writers(seed: int) -> None:
     """With slow, lost and failed requests and crashes, no process writes without its lease."""

@@ -14,7 +14,7 @@ from providers.simulated.world.clock import VirtualClock
 from tests.engine.lease.lease_processes import TIMES, World
 from tests.harness.builders import NOW
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 
 def test_old_names_are_removed_in_order() -> None:

@@ -51,7 +51,7 @@ def in_parallel(folder: Path, names: Sequence[str], story: Callable[[str, Path],
         return list(pool.map(story, names, folders))
 
 
-@pytest.mark.slow(seconds=45, waits=True)
+@pytest.mark.slow
 def test_process_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> None:
     """When one of two or three processes is paused during a deletion, the others finish it, and no VM is deleted twice."""
 
@@ -65,7 +65,7 @@ def test_process_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> N
         assert (result.deletions, result.creations) == (6, 11)
 
 
-@pytest.mark.slow(seconds=60, waits=True)
+@pytest.mark.slow
 def test_daemon_paused_during_a_deletion(azurite: Azurite, tmp_path: Path) -> None:
     """The same with two or three ``evenkeel run``: the paused one records no further intent in its audit trail."""
 
@@ -92,7 +92,7 @@ def shut_down(setup: LeaseSetup) -> None:
         assert ran.exit_code == 0, ran.output
 
 
-@pytest.mark.slow(seconds=40, waits=True)
+@pytest.mark.slow
 def test_process_paused_before_sending(azurite: Azurite, tmp_path: Path) -> None:
     """A process that was paused between the lease check and the request sends nothing, or a harmless request.
 
@@ -109,7 +109,7 @@ def test_process_paused_before_sending(azurite: Azurite, tmp_path: Path) -> None
         assert set(late) <= HARMLESS
 
 
-@pytest.mark.slow(seconds=25, waits=True)
+@pytest.mark.slow
 def test_killed_process_is_replaced(azurite: Azurite, tmp_path: Path) -> None:
     """A process that was killed is replaced within the time limit, and one that ended on SIGTERM at once."""
     with lease_setup(azurite, tmp_path, SECONDS) as setup:

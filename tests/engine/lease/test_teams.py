@@ -227,7 +227,7 @@ async def live(teams: Teams) -> None:
     assert teams.violations == []
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_each_fleet_has_one_manager(seed: int) -> None:
     """However processes come, go and crash, no two may change a fleet, and in the end one that knows it may."""

@@ -133,7 +133,7 @@ def result(**more: object) -> bytes:
     return json.dumps({"data": {"resultType": "scalar", "result": [1, "2"]}, **more}).encode()
 
 
-@pytest.mark.slow(waits=True)
+@pytest.mark.slow
 def test_token_and_certificate(tmp_path: Path) -> None:
     """A server with a private CA gets the token only if the metric names that CA, and gets a rotated one at once."""
     ca_file, context = make_certificates(tmp_path, "127.0.0.1", WallClock().now)
@@ -147,7 +147,7 @@ def test_token_and_certificate(tmp_path: Path) -> None:
     assert seen == ["/prom/api/v1/query Bearer first", "/prom/api/v1/query Bearer second"]
 
 
-@pytest.mark.slow(waits=True)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "body", "words"),
     [

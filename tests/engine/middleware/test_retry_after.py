@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from providers.middleware import Change
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 

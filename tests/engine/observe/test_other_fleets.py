@@ -20,7 +20,7 @@ from tests.engine.reconcile_setup import A_WHILE, a_provider, run, web
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.crash import live_members
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NAMES = ("api", "bot", "job", "web")
 
@@ -168,7 +168,7 @@ def test_replacing_one_vm_after_another_is_free() -> None:
         assert one_command(provider, [fleet_of("web", 12)]) == {}
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 def test_denied_fleet_is_rarely_read() -> None:
     """While a fleet cannot be read, the plans of another one that shrinks read it a few times an hour."""
     fleets = [fleet_of("api", 10), fleet_of("bot", 10)]

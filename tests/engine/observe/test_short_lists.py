@@ -21,7 +21,7 @@ from tests.harness.builders import REF
 if TYPE_CHECKING:
     from providers.simulated.provider import SimulatedProvider
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def with_short_lists(provider: SimulatedProvider, kept: int) -> AlteredProvider:

@@ -121,7 +121,7 @@ def test_without_a_daemon(tmp_path: Path) -> None:
     assert shell.run("get", "fleets").out.split()[-1] == "2-20,Override"
 
 
-@pytest.mark.slow(waits=True)
+@pytest.mark.slow
 def test_real_daemon(tmp_path: Path) -> None:
     """A15, A16: `evenkeel run` reads the metrics of its config file, refuses an unknown one, and answers `explain --server`."""
     autoscaled(tmp_path, "algorithm: HPA,", cpu=60)

@@ -16,7 +16,7 @@ from tests.features.autoscale.decisions import MINUTE
 from tests.harness.running_fleet import template, vm
 from tests.harness.scaling_fleet import ScalingFleet
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 TARGETS = {"cpu": 60, "requests": 250}
 PLAIN = template(health=None)
 

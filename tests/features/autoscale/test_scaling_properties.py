@@ -20,7 +20,7 @@ from tests.harness.thorough import one_in
 SEEDS = pytest.mark.parametrize("seed", one_in(20, range(300)))
 WRONG = (math.nan, math.inf, -math.inf, -1.0)
 
-pytestmark = pytest.mark.slow(seconds=0.05)
+pytestmark = pytest.mark.slow
 
 
 def random_rules(rng: random.Random) -> Autoscale:

@@ -93,7 +93,7 @@ def by_the_clock(schedule: Schedule, day: date, clock: dict[datetime, datetime])
     return {at for at in clock if start <= at < end}
 
 
-@pytest.mark.slow(seconds=0.05)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", one_in(20, range(280)))
 def test_agrees_with_brute_force(seed: int) -> None:
     """A12: Around clock changes, the minimum of random schedules is the one that is found by watching the clock."""

@@ -29,7 +29,7 @@ def simulate(
     return shell.run("simulate", *files, *words)
 
 
-@pytest.mark.slow(seconds=0.6)
+@pytest.mark.slow
 def test_same_table_twice(tmp_path: Path) -> None:
     """A17: The same load gives the same table twice, with a row for each rule."""
     first, second = (simulate(tmp_path, STEP, "--rules", "HPA") for _ in range(2))
@@ -38,7 +38,7 @@ def test_same_table_twice(tmp_path: Path) -> None:
     assert rows == ["Evenkeel", "Kubernetes HPA"]
 
 
-@pytest.mark.slow(seconds=0.6)
+@pytest.mark.slow
 def test_long_load_needs_few_passes(tmp_path: Path) -> None:
     """A17: The shop's night, or in a thorough run its week, needs a pass only every five minutes on average."""
     totals = shop(1, 7)[: 7 * 1440 if THOROUGH else 360]
@@ -50,7 +50,7 @@ def test_long_load_needs_few_passes(tmp_path: Path) -> None:
     assert row["passes"] < len(totals) / 5
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_startup_and_quota_count(tmp_path: Path) -> None:
     """A jump is hot until the new VMs are healthy, and to the end if there is no quota for them."""
     slow = simulate(tmp_path, STEP, "--startup", "5", "-o", "json").document["pools"][0]["rules"][0]
@@ -66,7 +66,7 @@ def test_startup_and_quota_count(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_cost_limit_counts(tmp_path: Path) -> None:
     """With prices, a fleet follows the load as far as its cost limit allows."""
     prices = Shell(tmp_path).write("prices.json", json.dumps([price_row(0.1)]))
@@ -76,7 +76,7 @@ def test_cost_limit_counts(tmp_path: Path) -> None:
     assert (row["mostVms"], list(row["blockedMinutes"])) == (5, ["CostLimit"])
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_other_rules_need_no_approval(tmp_path: Path) -> None:
     """The rule of another product may remove most VMs at once."""
     load = ((0, 1200), (2, 1200), (3, 180), (14, 180))
@@ -110,7 +110,7 @@ def test_refusals(
     assert message in ran.err
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_rule_beats_the_reference() -> None:
     """On seeds that were not used for tuning, the rule has fewer hot minutes than the reference, with fewer VM hours."""
     seeds, days = (

@@ -73,7 +73,7 @@ def unreachable(_now: datetime) -> Reading:
     raise MetricError("no answer")
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fullest", "scale_in", "kept"), [("1", {}, 4), ("3", {}, 4), ("1", {"age": "Oldest"}, 2)]
 )

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from controller.spec.values import Fleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 SHOP = CostPolicy((CostBudget(parse_selector("team=shop"), "team=shop", Decimal(5)),))
 
 

@@ -13,7 +13,7 @@ from tests.features.cost.priced import OTHER, price_row
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 def _with_budget(shell: Shell, *words: str) -> str:

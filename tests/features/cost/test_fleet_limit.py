@@ -14,7 +14,7 @@ from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, Pr
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 WAYS = {
     "surge": {"update": quick()},
     "delete-first": {"update": quick(maxSurge=0, maxUnavailable=1)},

@@ -14,7 +14,7 @@ from tests.features.cost.test_substitutes import GROW, ShortFleet
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 class OneZone(PricedFleet):

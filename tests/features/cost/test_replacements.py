@@ -17,7 +17,7 @@ from tests.features.cost.priced import PRICES, SMALL, PricedFleet
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, pools, quick, template, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 SPOT = {"evictionPolicy": "Delete"}
 DELETE_FIRST = quick(maxSurge=0, maxUnavailable=1)
 

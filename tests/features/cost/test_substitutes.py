@@ -15,7 +15,7 @@ from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 GROW = {"graceMinutes": 2, "zoneLoss": "Grow", "actions": ["Replace"]}
 RESTART = {"id": "kernel", "do": "Restart", "members": "all"}
 

@@ -13,7 +13,7 @@ from tests.harness.fakes.fake_arm import Reply, azure_setup
 from tests.providers.lifecycle_contract import with_version
 from tests.providers.region_setup import IMAGES, REF, run
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def facts_of(image: Any, **answers: Any) -> ImageFacts | None:

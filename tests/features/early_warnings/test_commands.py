@@ -12,7 +12,7 @@ from tests.cli.command_line import Shell
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 UBUNTU = "Canonical:ubuntu-24_04-lts:server"
 

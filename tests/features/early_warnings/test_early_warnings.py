@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from providers.base import Document, ScaleSetRef
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 UBUNTU = "image Canonical:ubuntu-24_04-lts:server"
 GROUP = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg/providers/Microsoft.Compute/capacityReservationGroups/spare"

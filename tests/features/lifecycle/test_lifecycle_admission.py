@@ -19,7 +19,7 @@ from providers.base import SingleDelete
 from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 class Voters:

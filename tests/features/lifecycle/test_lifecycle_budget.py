@@ -16,7 +16,7 @@ from providers.simulated.world.scenario import BadTemplate, ForeignInstance
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 FAMILY = "standardDSv5Family"
 SPOT = {"evictionPolicy": "Delete"}
@@ -30,7 +30,7 @@ def skew(zones: Counter[str | None]) -> int:
     return max(counts) - min(counts)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_surge_vm_is_no_excess() -> None:
     """L2: while the old VM drains, the additional one is neither scaled in nor counted as overshoot."""
     web = RunningFleet(BUSY, replicas=1, drain=DRAIN, limits={"overshoot": 1})
@@ -56,7 +56,7 @@ def test_guard_needs_mark_for_surge() -> None:
     assert web.names("create") == [vm(4)]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_old_vm_goes_first_without_surge() -> None:
     """L4, L10: with ``maxSurge: 0`` each VM is marked in one pass, deleted in a later one, and only then replaced."""
     web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1))
@@ -70,7 +70,7 @@ def test_old_vm_goes_first_without_surge() -> None:
 
 
 @pytest.mark.parametrize(("unavailable", "lowest"), [(0, 6), (1, 5), ("50%", 3)])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_floor_of_pools_and_fleet(unavailable: int | str, lowest: int) -> None:
     """L7: a number limits the missing VMs of the whole fleet, a percentage those of each pool."""
     update = quick(maxSurge=1, maxUnavailable=unavailable, steps=ALL_AT_ONCE)
@@ -82,7 +82,7 @@ def test_floor_of_pools_and_fleet(unavailable: int | str, lowest: int) -> None:
     assert web.images == {NEW: 6}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_pool_does_not_lend_its_surge() -> None:
     """L7: VMs that serve in one pool allow no deletion in another, whose new VMs do not work."""
     web = RunningFleet(update=quick(), **pools(a=1, b=2))
@@ -113,7 +113,7 @@ def test_harness_notices_an_extra_vm() -> None:
 
 
 @pytest.mark.parametrize("replicas", [4, 5])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_single_replacements_keep_the_spread(replicas: int) -> None:
     """L9: with one replacement at a time, the zones never differ by more than one VM."""
     web = RunningFleet(replicas=replicas, update=quick(0, maxSurge=1))
@@ -123,7 +123,7 @@ def test_single_replacements_keep_the_spread(replicas: int) -> None:
     assert web.images == {NEW: replicas}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_parallel_replacements_end_evenly() -> None:
     """L9, Story 3: five VMs are marked at a time, in all zones, and at the end the zones differ by one VM."""
     replicas = 50 if THOROUGH else 14
@@ -141,7 +141,7 @@ def test_parallel_replacements_end_evenly() -> None:
 
 
 @pytest.mark.parametrize("placement", [{"zones": ["1", "2", "3"]}, {"faultDomains": 3}])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_one_domain_drains_at_a_time(placement: dict[str, object]) -> None:
     """Although all VMs are marked together, only those of one zone or fault domain are out of service at a time."""
     update = quick(maxSurge=6, steps=ALL_AT_ONCE)
@@ -161,7 +161,7 @@ def test_one_domain_drains_at_a_time(placement: dict[str, object]) -> None:
     assert web.images == {NEW: 6}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_next_zone_waits_for_new_vms() -> None:
     """If old VMs are deleted first, none is deleted in another zone before their successors are created."""
     web = RunningFleet(replicas=6, update=quick(maxSurge=0, maxUnavailable=3, steps=ALL_AT_ONCE))
@@ -176,7 +176,7 @@ def test_next_zone_waits_for_new_vms() -> None:
     assert web.images == {NEW: 6}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_voters_change_one_at_a_time() -> None:
     """A voting group has a budget of one, whatever ``maxSurge`` says."""
     web = RunningFleet(quorum={}, update=quick(maxSurge=3, steps=ALL_AT_ONCE))
@@ -213,7 +213,7 @@ def test_unhealthy_vm_goes_first() -> None:
     assert healthy in web.serving
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_full_scale_set_rolls_out() -> None:
     """L34, Story 1: with 1,000 VMs no other fits, so up to one in twenty is deleted before it is replaced."""
     update = {"steps": [{"members": "10%", "bakeMinutes": 0}]}
@@ -227,7 +227,7 @@ def test_full_scale_set_rolls_out() -> None:
         assert web.images == {NEW: 1000}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_full_zones_roll_out() -> None:
     """L34, Story 2: nine VMs with ``maxPerZone: 3`` are replaced, and nine serve throughout."""
     placement = {"zones": ["1", "2", "3"], "maxPerZone": 3}
@@ -237,7 +237,7 @@ def test_full_zones_roll_out() -> None:
     assert (web.images, web.zones) == ({NEW: 9}, {"1": 3, "2": 3, "3": 3})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_full_quota_rolls_out() -> None:
     """L34: six VMs with a quota for six are replaced, each deleted before its successor is created."""
     web = RunningFleet(replicas=6, update=quick(0))
@@ -259,7 +259,7 @@ def test_full_quota_waits(replicas: int, more: dict[str, int]) -> None:
     assert "Quota" in web.waits
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_adopted_vm_changes_only_on_request() -> None:
     """L47: rollout, expiry, maintenance and repair leave an adopted VM alone, but a person can have it replaced."""
     web = RunningFleet(replicas=1, update=quick(expireAfterDays=1), repair={"graceMinutes": 1})
@@ -309,7 +309,7 @@ def test_vm_serves_again_without_successor() -> None:
 
 
 @pytest.mark.parametrize("process", ["create", "delete"])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_suspension_marks_no_healthy_vm(process: str) -> None:
     """Story 17: while creations or deletions are suspended, no VM is marked, although one may be missing."""
     web = RunningFleet(update=quick(maxUnavailable=1))

@@ -16,7 +16,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 ONE_ZONE = {"zones": ["1"]}
 CLOSED = {"deny": [{"from": "2020-01-01", "until": "2030-01-01"}]}

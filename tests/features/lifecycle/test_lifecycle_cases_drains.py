@@ -26,7 +26,7 @@ from tests.harness.thorough import THOROUGH, one_in
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 HOOK = {"hooks": ["consul"], "timeoutMinutes": 10}
 WAIT = {**HOOK, "onFailure": "Wait"}
@@ -155,7 +155,7 @@ def test_adopted_name_may_begin_with_digit() -> None:
     assert web.names("delete") == ["1db"]
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_many_requests_do_not_block_themselves() -> None:
     """A replacement begins although the requests that wait fill most of the tag."""
     web = RunningFleet(replicas=190)
@@ -163,7 +163,7 @@ def test_many_requests_do_not_block_themselves() -> None:
     web.until(lambda: web.disruption_records, 2)
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_wait_ends_after_requested_restart(tmp_path: Path) -> None:
     """Without a daemon, ``wait`` succeeds when a VM that ``restart`` has restarted serves again."""
     web, shell = RunningFleet(), Shell(tmp_path)

@@ -10,7 +10,7 @@ from controller.core.plan import observe_context
 from controller.spec.values import Action
 from tests.harness.running_fleet import RunningFleet, pools, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 QUORUM = {"zoneLossSafe": "Warn"}
 

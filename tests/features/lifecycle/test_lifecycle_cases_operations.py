@@ -24,7 +24,7 @@ from providers.simulated.world.scenario import (
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
 PATCHES = {"id": "kernel-12", "do": "InstallPatches", "members": "all"}

@@ -18,7 +18,7 @@ from providers.simulated.world.scenario import BadTemplate, HealthFault
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 MORE_SIZES = [*SIZES, "Standard_D2ds_v5"]
 PENDING = {"tests": HookResult.PENDING}
@@ -265,7 +265,7 @@ def test_vm_without_probe_does_not_count() -> None:
     assert web.names("delete") == [vm(3)]
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_forecast_of_rebalancing_counts_once() -> None:
     """The forecast for an excluded zone replaces each of its VMs once."""
     web = RunningFleet(rebalance={}, replicas=60, update={"maxSurge": 1})

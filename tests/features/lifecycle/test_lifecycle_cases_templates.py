@@ -24,7 +24,7 @@ from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import one_in
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 IDENTITIES = (
     f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg"

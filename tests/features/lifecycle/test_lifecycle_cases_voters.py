@@ -6,7 +6,7 @@ import pytest
 
 from tests.harness.running_fleet import RunningFleet, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 DRAIN = {"timeoutMinutes": 5}
 

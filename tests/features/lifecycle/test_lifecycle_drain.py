@@ -10,7 +10,7 @@ from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from providers.simulated.world.scenario import PoolFault, PoolProblem
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 DRAIN = {"hooks": ["consul"], "timeoutMinutes": 10}
 WAIT = {**DRAIN, "onFailure": "Wait"}
@@ -42,7 +42,7 @@ def test_draining_vm_gets_no_connections() -> None:
 
 @pytest.mark.parametrize("answer", [HookResult.PENDING, HookResult.FAILED])
 @pytest.mark.parametrize("is_restarted", [False, True])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_continue_deletes_at_the_deadline(answer: HookResult, *, is_restarted: bool) -> None:
     """L24, L40: with ``Continue`` the VM is deleted at the deadline, which a new process does not move."""
     web = RunningFleet({"consul": answer}, drain=DRAIN)
@@ -58,7 +58,7 @@ def test_continue_deletes_at_the_deadline(answer: HookResult, *, is_restarted: b
     assert web.region.clock.at(60 * deletion.minute) >= deadline
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_wait_keeps_the_vm() -> None:
     """L24: with ``Wait`` the VM stays after the deadline; after a day it is DrainStuck and leaves the budget to others."""
     web = RunningFleet(BUSY, drain=WAIT)
@@ -103,7 +103,7 @@ def test_dead_vm_does_not_wait() -> None:
     assert web.names("delete") == [vm(1)]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_traffic_returns_before_mark_ends() -> None:
     """Story 13: if the spec is reverted while no process runs, a drained VM keeps its disruption record until it has its traffic back."""
     web = RunningFleet(BUSY, update=quick(), drain=DRAIN)
@@ -119,7 +119,7 @@ def test_traffic_returns_before_mark_ends() -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_scale_in_drains_during_rollout() -> None:
     """Story 11: a scale-in from ten to six in the middle of a rollout drains its four VMs, outside the budget."""
     hooks = {"consul": [HookResult.PENDING, HookResult.DONE]}
@@ -146,7 +146,7 @@ def test_returning_demand_keeps_vms() -> None:
     assert (len(web.serving), web.sent("create", "delete"), web.disruption_records) == (12, [], {})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_no_drain_before_approval() -> None:
     """L35: a large scale-in marks and drains no VM before it is approved."""
     web = RunningFleet(replicas=12, drain={"timeoutMinutes": 1})
@@ -185,7 +185,7 @@ def test_cancelled_tombstone_continues_drains() -> None:
 
 
 @pytest.mark.parametrize("problem", [PoolProblem.WRITE_FORBIDDEN, PoolProblem.FORBIDDEN])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_older_role_cannot_stop_traffic(problem: PoolProblem) -> None:
     """Without rights for the backend pool, the fleet says so, and hooks, rollouts and scaling still work."""
     web = RunningFleet({"consul": HookResult.DONE}, replicas=2, update=quick(), drain=DRAIN)
@@ -198,7 +198,7 @@ def test_older_role_cannot_stop_traffic(problem: PoolProblem) -> None:
     assert {one.call.member for one in web.hooks.called} == {vm(1), vm(2)}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_denied_hour_on_clock_change() -> None:
     """L21: on the night when Berlin's clocks go back, a rollout waits through both of the denied hours."""
     zone = {"timeZone": "Europe/Berlin"}
@@ -214,7 +214,7 @@ def test_denied_hour_on_clock_change() -> None:
     assert opens <= web.region.clock.now <= opens + timedelta(minutes=1)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_no_mark_that_would_end_late() -> None:
     """L43: a VM is marked only if the window stays open for the progress deadline and the drain timeout."""
     update = quick(0, windows=UNTIL_ONE)
@@ -232,7 +232,7 @@ def test_no_mark_that_would_end_late() -> None:
     )
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_no_drain_after_window_closes() -> None:
     """L43: a marked VM whose successor exists keeps its disruption record and serves while the window is closed."""
     web = RunningFleet(update=quick(windows=UNTIL_ONE), drain={"timeoutMinutes": 3})
@@ -262,7 +262,7 @@ def test_drain_ends_after_window_closes() -> None:
     assert (web.names("delete"), web.disruption_records) == (web.names("drain"), {})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_rollback_ignores_windows() -> None:
     """Story 15: VMs with a rejected template are replaced although the window has closed, also the healthy ones."""
     update = quick(windows=UNTIL_ONE, maxSurge=3, steps=[{"members": 3, "bakeMinutes": 120}])

@@ -65,7 +65,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         yield Cluster(tmp_path, cleanup)
 
 
-@pytest.mark.slow(seconds=20, waits=True)
+@pytest.mark.slow
 def test_etcd_loses_no_write_or_majority(cluster: Cluster) -> None:
     """L29, L30: through an image rollout, a dead member and a lost zone, etcd keeps its majority and every acknowledged write."""
     web, etcd = cluster.web, cluster.etcd

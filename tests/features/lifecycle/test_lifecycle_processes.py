@@ -57,7 +57,7 @@ def after_crashes(prepare: Callable[[], RunningFleet], sample: int) -> Iterator[
         yield web
 
 
-@pytest.mark.slow(seconds=0.6)
+@pytest.mark.slow
 def test_crash_during_rollout() -> None:
     """L6: after a crash at any request, a rollout creates no extra VM and deletes none twice."""
 
@@ -72,7 +72,7 @@ def test_crash_during_rollout() -> None:
         assert (web.images, len(web.serving), web.disruption_records) == ({NEW: 2}, 2, {})
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_crash_during_operations() -> None:
     """L31: each of two operations runs at most once on each VM, and a crash loses no more than one request."""
 
@@ -90,7 +90,7 @@ def test_crash_during_operations() -> None:
     assert counts <= {3, 4}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_new_process_in_every_pass() -> None:
     """A rollout with drains ends as usual if every pass is made by a new process."""
     web = RunningFleet(update=quick(), drain={"timeoutMinutes": 1})
@@ -99,7 +99,7 @@ def test_new_process_in_every_pass() -> None:
     assert (web.images, len(web.sent("create")), len(web.sent("drain"))) == ({NEW: 3}, 3, 3)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_two_controllers_share_the_budget() -> None:
     """L5, Story 18: two controllers plan from the same state in each pass; one write is refused, and the budget holds."""
     web = RunningFleet(replicas=4, update=quick(0, maxSurge=1))
@@ -130,7 +130,7 @@ def test_two_controllers_share_the_budget() -> None:
     assert (web.images, len(web.sent("create")), len(set(web.names("delete")))) == ({NEW: 4}, 4, 4)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_older_commit_starts_nothing() -> None:
     """L5: a second daemon with the commit before the edit sends no request, neither during the rollout nor after it."""
     web = RunningFleet(update=quick())
@@ -190,7 +190,7 @@ def test_new_fingerprints_start_nothing() -> None:
     assert (web.requests, web.states, web.last.converged) == ([], {"Idle"}, True)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_new_fingerprints_end_nothing() -> None:
     """L12, Story 16: after an upgrade in the middle of a rollout, exactly the other half of the VMs is replaced."""
     web = RunningFleet(replicas=4, update=quick())
@@ -228,7 +228,7 @@ def test_spec_without_blocks_only_scales() -> None:
     assert LIFECYCLE_TAGS.isdisjoint(web.tags)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_removed_tags_replace_nothing() -> None:
     """L49, Story 31: after another tool has removed all tags in a rollout, no VM is deleted until ``rollout restart``."""
     web = RunningFleet(replicas=4, update=quick())
@@ -256,7 +256,7 @@ def test_removed_tags_repeat_no_operation() -> None:
     assert web.names("create", *DISRUPTIVE) == [vm(1), vm(2)]
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_tags_of_ten_pools_fit() -> None:
     """L49: ten pools roll out together, with drains and ``latest``, within Azure's limits for the tags of a scale set."""
     sizes = {f"pool-{number}": 1 for number in range(10)}

@@ -81,7 +81,7 @@ def shell_of(web: RunningFleet, folder: Path) -> Shell:
 
 
 @pytest.mark.parametrize("reason", [cause.reason for cause in CAUSES])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_each_reason_is_shown(reason: Reason) -> None:
     """L33: each reason in the table appears in the plan, in an event and in a metric."""
     repair, rebalance = {"graceMinutes": 10}, {"cooldownMinutes": 1}
@@ -97,7 +97,7 @@ def test_each_reason_is_shown(reason: Reason) -> None:
     assert any(one.startswith("evenkeel_fleet_disruptions") for one in lines)
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_wait_ends_after_rollback(tmp_path: Path) -> None:
     """L53: after a rollback ``wait`` fails at once, and no command says that the fleet is as its spec says."""
     web = RunningFleet(update=quick())
@@ -117,7 +117,7 @@ def test_wait_ends_after_rollback(tmp_path: Path) -> None:
         assert "match their specs" not in one.out + one.err
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_single_pass_marks_a_vm(tmp_path: Path) -> None:
     """One pass of ``reconcile`` marks a VM, and the next one creates its successor."""
     web = RunningFleet(update=quick())
@@ -156,7 +156,7 @@ def second_plans(folder: Path, block: str) -> dict[str, list[tuple[str, str]]]:
     }
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_upgrade_replaces_no_vm(tmp_path: Path) -> None:
     """L1: on the scale sets of the first release no VM is replaced, and adding ``update`` changes no plan."""
     plain = second_plans(tmp_path / "plain", "")

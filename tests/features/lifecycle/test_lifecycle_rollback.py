@@ -43,7 +43,7 @@ def until_converged(web: RunningFleet) -> Convergence:
 @pytest.mark.parametrize(
     "outcome", [TemplateOutcome.NEVER_HEALTHY, TemplateOutcome.PROVISIONING_FAILS]
 )
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_two_failures_roll_back(outcome: TemplateOutcome) -> None:
     """L14, Story 4: a failed first VM is replaced from the new template, and the second failure rolls back."""
     web = RunningFleet(update=quick())
@@ -54,7 +54,7 @@ def test_two_failures_roll_back(outcome: TemplateOutcome) -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_two_failures_of_ten_are_replaced() -> None:
     """L14: if two of ten new VMs fail, they are replaced, and the rollout ends."""
     update = quick(maxSurge=10, steps=[{"members": 10, "bakeMinutes": 10}])
@@ -70,7 +70,7 @@ def test_two_failures_of_ten_are_replaced() -> None:
     assert web.images == {NEW: 10}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_refused_quota_is_no_failure() -> None:
     """L14: creations that Azure refuses for lack of quota cause no rollback."""
     web = RunningFleet(update=quick(maxUnavailable=0))
@@ -83,7 +83,7 @@ def test_refused_quota_is_no_failure() -> None:
     assert ("RolledBack" in web.states, web.images) == (False, {NEW: 3})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_missing_capacity_is_no_failure() -> None:
     """Story 5: a good template is not rolled back because its first two VMs found no capacity."""
     web = RunningFleet(update=quick())
@@ -95,7 +95,7 @@ def test_missing_capacity_is_no_failure() -> None:
 
 
 @pytest.mark.parametrize("policy", ["Delete", "Deallocate"])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_evictions_are_no_failures(policy: str) -> None:
     """L14: the eviction of the first two new VMs causes no rollback."""
     web = RunningFleet(spot={"evictionPolicy": policy}, update=quick())
@@ -107,7 +107,7 @@ def test_evictions_are_no_failures(policy: str) -> None:
     assert ("RolledBack" in web.states, web.images) == (False, {NEW: 3})
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_outage_of_old_vms_only_delays() -> None:
     """L14, Story 10: while six of ten VMs are down, old and new, nothing is drained or rolled back."""
     update = quick(maxSurge=2, steps=[{"members": 2, "bakeMinutes": 2}])
@@ -138,7 +138,7 @@ def test_vm_fails_at_the_deadline() -> None:
     assert web.preview().plan.rollouts[0].failed == 1  # also without the VM, and without memory
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_rollback_keeps_serving_vms() -> None:
     """L16, L18: after ``undo``, each new VM serves until its successor does, and the undo lasts until the next edit."""
     web = RunningFleet(update=quick())
@@ -157,7 +157,7 @@ def test_rollback_keeps_serving_vms() -> None:
     assert web.images == {"3.0.0": 4}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_undo_after_the_end() -> None:
     """``undo`` after a complete rollout returns to the template before it."""
     web = RunningFleet(replicas=2, update=quick())
@@ -169,7 +169,7 @@ def test_undo_after_the_end() -> None:
     assert web.images == {OLD: 2}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_rejected_template_stays_rejected() -> None:
     """Story 7, Story 8: a template that was rolled back is neither tried again nor taken for proven."""
     web = RunningFleet(update=quick())
@@ -198,7 +198,7 @@ def test_edit_back_ends_as_done() -> None:
     assert (web.names("delete"), web.images, web.rollout.state) == ([vm(4)], {OLD: 3}, "Done")
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_second_edit_returns_to_proven() -> None:
     """Story 32: if a second edit fails while the first has reached half of the VMs, all return to the template before both."""
     web = RunningFleet(replicas=4, update=quick())
@@ -210,7 +210,7 @@ def test_second_edit_returns_to_proven() -> None:
     assert web.images == {OLD: 4}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_broken_new_vms_are_no_outage() -> None:
     """L26, Story 6: new VMs that break later and fill half of a zone do not make it suspect, so they are rolled back."""
     update = quick(maxSurge=4, steps=[{"members": 4, "bakeMinutes": 60}])
@@ -224,7 +224,7 @@ def test_broken_new_vms_are_no_outage() -> None:
     assert web.images == {OLD: 6}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_missing_image_pauses() -> None:
     """L38: if the proven image was deleted, a failing rollout pauses and says so, and the old VMs stay."""
     web = RunningFleet(update=quick())
@@ -236,7 +236,7 @@ def test_missing_image_pauses() -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_on_failure_pause() -> None:
     """With ``onFailure: Pause``, a failing rollout creates no more VMs and waits for a person."""
     web = RunningFleet(update=quick(onFailure="Pause"))
@@ -247,7 +247,7 @@ def test_on_failure_pause() -> None:
     assert web.stalled
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_single_vm_outlasts_bake_time() -> None:
     """L50: if a template breaks during its bake time, the only old VM has served throughout."""
     web = RunningFleet(replicas=1, update=quick(20), drain={"timeoutMinutes": 1})
@@ -257,7 +257,7 @@ def test_single_vm_outlasts_bake_time() -> None:
     assert (web.serving, web.kinds(vm(1))) == ({vm(1)}, [])
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_empty_pool_is_rolled_back() -> None:
     """L52, Story 25: a pool that was emptied and is filled from a bad template returns to the proven one."""
     web = RunningFleet(replicas=1, update=quick())
@@ -272,7 +272,7 @@ def test_empty_pool_is_rolled_back() -> None:
     assert (web.images, web.rollout.state) == ({OLD: 3}, "RolledBack")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_command_completes_the_rollback() -> None:
     """L53: ``--until-converged`` completes a rollback and ends as blocked, and the next time it ends at once."""
     web = RunningFleet(replicas=1, update=quick())
@@ -335,7 +335,7 @@ def test_unreadable_store_delays_rollout() -> None:
     assert web.images == {NEW: 2}
 
 
-@pytest.mark.slow(seconds=0.8)
+@pytest.mark.slow
 def test_rollback_through_azure_adapter() -> None:
     """Over ARM, a rollout drains and replaces VMs, and a bad one after it is rolled back."""
     web = RunningFleet(

@@ -22,14 +22,14 @@ from tests.harness.running_fleet import (
 )
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SPOT = {"evictionPolicy": "Delete"}
 DATA = template(userData={"inline": "mode=fast"})
 PORT = template(health={"protocol": "http", "port": 9090, "path": "/healthz"})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_new_image_replaces_every_vm() -> None:
     """L11: with ``update: {}``, an edit of the image replaces each of three VMs once, within 25 minutes."""
     web = RunningFleet(update={})
@@ -39,7 +39,7 @@ def test_new_image_replaces_every_vm() -> None:
     assert (web.images, web.rollout.state, web.disruption_records) == ({NEW: 3}, "Done", {})
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_new_size_replaces_every_vm() -> None:
     """L11, Story 24: an edit of ``sizes`` alone starts a rollout."""
     web = RunningFleet(update=quick())
@@ -49,7 +49,7 @@ def test_new_size_replaces_every_vm() -> None:
     assert sorted(web.names("delete")) == [vm(1), vm(2), vm(3)]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_restart_acts_on_newer_latest() -> None:
     """L11, Story 9: a newer ``latest`` replaces no VM, and ``rollout restart`` replaces each one once."""
     web = RunningFleet(update=quick(), template=template("latest"))
@@ -84,7 +84,7 @@ def test_on_delete_changes_only_new_vms() -> None:
     assert (web.images, web.sent("delete")) == ({OLD: 3, NEW: 1}, [])
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_locked_unhealthy_vm_blocks_nothing() -> None:
     """L8: a rollout ends although an unhealthy VM is locked."""
     web = RunningFleet(replicas=6, update=quick(0, maxSurge=2))
@@ -97,7 +97,7 @@ def test_locked_unhealthy_vm_blocks_nothing() -> None:
     assert web.images == {OLD: 1, NEW: 5}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_locked_young_vm_blocks_nothing() -> None:
     """L8: a rollout also ends if the locked, unhealthy VM was created on the same day."""
     web = RunningFleet(replicas=6, update=quick(0, maxSurge=2))
@@ -109,7 +109,7 @@ def test_locked_young_vm_blocks_nothing() -> None:
     assert web.images == {OLD: 1, NEW: 5}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_holds_prove_no_template() -> None:
     """L8: while all VMs are on hold the new template is not proven, so that it can be rolled back afterwards."""
     web = RunningFleet(update=quick())
@@ -123,7 +123,7 @@ def test_holds_prove_no_template() -> None:
     assert web.images == {OLD: 3}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_held_vm_follows_later() -> None:
     """Story 30: a rollout is done without a VM on hold, which is replaced when the hold ends."""
     web = RunningFleet(update=quick())
@@ -148,7 +148,7 @@ def test_first_contact_only_reports() -> None:
 
 
 @pytest.mark.parametrize("is_new_process", [False, True])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_scale_out_uses_proven_template(*, is_new_process: bool) -> None:
     """L13: during the first step, additional VMs get the earlier template, also from a new process."""
     web = RunningFleet(update=quick(30))
@@ -162,7 +162,7 @@ def test_scale_out_uses_proven_template(*, is_new_process: bool) -> None:
 
 
 @pytest.mark.parametrize("answer", [HookResult.PENDING, HookResult.FAILED, HookResult.UNDEFINED])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_gate_holds_the_next_step(answer: HookResult) -> None:
     """L17: the gate is asked after the bake time, and the next step starts only when it answers done."""
     steps = [{"members": 1, "bakeMinutes": 4, "gate": "smoke"}]
@@ -178,7 +178,7 @@ def test_gate_holds_the_next_step(answer: HookResult) -> None:
     assert web.images == {NEW: 2}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_pause_stops_new_records() -> None:
     """L18: after ``pause`` no other VM is marked until ``resume``."""
     web = RunningFleet(update=quick())
@@ -194,7 +194,7 @@ def test_pause_stops_new_records() -> None:
     assert web.images == {NEW: 3}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_edit_in_the_middle() -> None:
     """After a second edit in the middle of a rollout, all VMs get the last template, and none more the one between."""
     web = RunningFleet(update=quick())
@@ -205,7 +205,7 @@ def test_edit_in_the_middle() -> None:
     assert (web.images, len(web.sent("create"))) == ({"3.0.0": 3}, 5)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_latest_is_pinned() -> None:
     """L37: VMs that are created during and after a rollout get the version that its first VM has proven."""
     web = RunningFleet(update=quick())
@@ -247,7 +247,7 @@ def test_eviction_restarts_the_bake_time() -> None:
     assert web.minute >= serves_since + 15
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_evictions_do_not_prolong_baking() -> None:
     """L51: a bake time ends although one of the four VMs of its step is evicted every six minutes."""
     update = quick(maxSurge=4, steps=[{"members": 4, "bakeMinutes": 15}])
@@ -271,7 +271,7 @@ def test_empty_pool_gets_new_template() -> None:
     assert (web.images, len(web.sent("create")), web.sent("delete")) == ({NEW: 5}, 5, [])
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_frequent_edits_advance_proven_template() -> None:
     """L54: with an edit every half hour, no rollout ends, but the proven template is at most four versions old."""
     web = RunningFleet(replicas=10 if THOROUGH else 7, update={})
@@ -294,7 +294,7 @@ def test_tags_change_without_restart() -> None:
 
 
 @pytest.mark.parametrize(("edited", "kind"), [(DATA, "userData"), (PORT, "install")])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_change_in_place_follows_steps(edited: dict[str, object], kind: str) -> None:
     """Story 22, Story 23: user data and extensions change on one VM first, and a changed VM does not count as outdated."""
     web = RunningFleet(update=quick(10))
@@ -330,7 +330,7 @@ def test_refused_change_pauses() -> None:
     assert web.sent("create", *DISRUPTIVE) == []
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_replace_always() -> None:
     """With ``replace: Always``, an edit of user data replaces the VMs."""
     web = RunningFleet(replicas=2, update=quick(replace="Always"))
@@ -340,7 +340,7 @@ def test_replace_always() -> None:
 
 
 @pytest.mark.parametrize(("level", "changed"), [("CanNotDelete", 3), ("ReadOnly", 2), ("hold", 2)])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_protection_and_changes_in_place(level: str, changed: int) -> None:
     """Holds and ReadOnly locks prevent changes in place and restarts, but CanNotDelete locks do not."""
     web = RunningFleet(update=quick(0))
@@ -357,7 +357,7 @@ def test_protection_and_changes_in_place(level: str, changed: int) -> None:
 
 
 @pytest.mark.parametrize("action", [Action.STOP, Action.DEALLOCATE, Action.DRAIN])
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_resting_vm_is_skipped(action: Action) -> None:
     """Rollouts, repair, expiry and operations leave alone a VM that a person has had stopped, deallocated or drained."""
     update = quick(0, expireAfterDays=1)

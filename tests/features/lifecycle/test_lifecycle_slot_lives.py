@@ -65,7 +65,7 @@ def disturb(web: SlotFleet, rng: random.Random) -> str:
     return name
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", one_in(100, range(100)))
 def test_no_slot_loses_its_files(seed: int) -> None:
     """After any edits and faults, each slot has one VM with its files, and the guard has rejected no plan."""

@@ -25,7 +25,7 @@ from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, disks_of, with_disks
 
 DISK = "web-slot2-lun0"
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def without_vm(web: SlotFleet, slot: str = "2") -> None:

@@ -19,7 +19,7 @@ from providers.slots import ResourceRequest
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 VOTERS = {"quorum": {"admit": "etcd"}}
 
 

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 DISKS = [f"web-slot{number}-lun0" for number in (1, 2, 3)]
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 def test_slot_outlives_its_vm() -> None:
@@ -73,7 +73,7 @@ def test_store_without_quorum_keeps_every_file() -> None:
     web.check()
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_rollout_through_the_azure_provider() -> None:
     """With the SDK and the emulator, a drained VM's successor gets its larger disk, its NIC and connections."""
     web = SlotFleet(
@@ -256,7 +256,7 @@ def after_crashes(prepare: Callable[[], SlotFleet], sample: int) -> Iterator[Slo
         yield web
 
 
-@pytest.mark.slow(seconds=1.5)
+@pytest.mark.slow
 def test_crash_during_rollout_of_slots() -> None:
     """L30: after a crash at any request of a rollout and a scale-out, each slot has one VM, one set of disks and its files."""
 
@@ -270,7 +270,7 @@ def test_crash_during_rollout_of_slots() -> None:
         assert web.resources() == [f"web-slot{n}-lun{lun}" for n in (1, 2, 3) for lun in (0, 1)]
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_crash_during_a_move() -> None:
     """L30: after a crash at any request of a move to another zone, the slot has one copy of each disk, with its files."""
 

@@ -13,7 +13,7 @@ from providers.base import PowerOperation, Priority
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
 from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, quick, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 ZONES = {"zones": ["1", "2", "3"]}
 COOLDOWN = {"cooldownMinutes": 15}
@@ -30,7 +30,7 @@ def priorities(web: RunningFleet) -> Counter[str]:
     return Counter(one.priority for one in web.vms.values())
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_repair_escalates() -> None:
     """L25: an unhealthy VM is restarted, redeployed and replaced, each after the grace period, and only the last creates a VM."""
     web = RunningFleet(replicas=6, repair={"graceMinutes": 6})
@@ -73,7 +73,7 @@ def test_stopped_vm_is_started_once() -> None:
     assert [(one.kind, one.name) for one in web.requests] == [("start", vm(1))]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_young_successor_is_not_replaced() -> None:
     """Repair does not replace a VM that has replaced another one less than an hour ago, and says so."""
     web = RunningFleet(replicas=6, repair={"actions": ["Replace"], "graceMinutes": 1})
@@ -86,7 +86,7 @@ def test_young_successor_is_not_replaced() -> None:
     assert web.names("delete") == [vm(1), vm(7)]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_suspect_zone_is_left_alone() -> None:
     """L26: while two of the four VMs of a zone are unhealthy, neither repair nor a rollout touches a VM there."""
     web = RunningFleet(replicas=12, repair={"graceMinutes": 1}, update=quick())
@@ -101,7 +101,7 @@ def test_suspect_zone_is_left_alone() -> None:
     web.until(lambda: web.sent("delete"), 20)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_outage_keeps_marked_vm() -> None:
     """If an outage begins when the successor of a marked VM exists, both serve on, and the disruption record stays."""
     web = RunningFleet(replicas=6, update=quick(), drain={"timeoutMinutes": 1})
@@ -115,7 +115,7 @@ def test_outage_keeps_marked_vm() -> None:
     assert (marked in web.disruption_records, web.sent(*DISRUPTIVE)) == (True, [])
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_older_role_cannot_restart() -> None:
     """Without the right to restart, the fleet says so, no other VM is taken out of service, and rollouts still work."""
     web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 1})
@@ -140,7 +140,7 @@ def uneven_fleet() -> RunningFleet:
     return web
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_rebalancing_ends() -> None:
     """L27: after the cooldown two VMs move to the empty zone, the skew never grows, and then nothing more happens."""
     web = uneven_fleet()
@@ -152,7 +152,7 @@ def test_rebalancing_ends() -> None:
     assert (web.zones, web.last.converged) == ({"1": 2, "2": 2, "3": 2}, True)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_full_zone_stops_rebalancing() -> None:
     """L27: if the empty zone refuses creations, no VM is replaced, and none is created elsewhere."""
     web = uneven_fleet()
@@ -202,7 +202,7 @@ def fleet_with_substitute() -> RunningFleet:
     return web
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_substitute_returns_to_spot() -> None:
     """L28: a Regular substitute stays while Spot is refused, and a Spot VM replaces it when there is capacity."""
     web = fleet_with_substitute()
@@ -215,7 +215,7 @@ def test_substitute_returns_to_spot() -> None:
     assert {step.priority for plan in plans for step in plan.creates} == {"Spot"}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_eviction_starts_a_cooldown() -> None:
     """Story 27: the return to Spot waits for a whole cooldown after the latest eviction."""
     web = fleet_with_substitute()
@@ -230,7 +230,7 @@ def test_eviction_starts_a_cooldown() -> None:
     assert regular in web.names("delete")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_old_vms_expire() -> None:
     """VMs are replaced at ``expireAfterDays``, or up to a fifth earlier, one at a time."""
     web = RunningFleet(update=quick(expireAfterDays=10))
@@ -243,7 +243,7 @@ def test_old_vms_expire() -> None:
     assert web.serving == {vm(4), vm(5), vm(6)}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_per_hour_covers_all_reasons() -> None:
     """L45: a rollout, rebalancing and expiry share ``perHour``, also if each pass is made by a new process."""
     update = quick(0, perHour=1, expireAfterDays=1)
@@ -271,7 +271,7 @@ def test_requests_do_not_count_per_hour() -> None:
     assert sorted(web.names("delete")) == [vm(1), vm(2)]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_platform_maintenance() -> None:
     """A VM for which Azure offers maintenance is drained and maintained once; its substitute is deleted afterwards."""
     web = RunningFleet(update=quick(), drain={"timeoutMinutes": 1})
@@ -282,7 +282,7 @@ def test_platform_maintenance() -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_patches_in_order() -> None:
     """Patches are installed once on each VM while it is drained, in the order of their numbers, and no original VM is deleted."""
     web = RunningFleet(drain={"timeoutMinutes": 1})
@@ -294,7 +294,7 @@ def test_patches_in_order() -> None:
     assert web.serving == set(originals)
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_operation_stops_at_broken_vm() -> None:
     """An operation does not go on after a VM that does not serve again."""
     web = RunningFleet(update=quick())

@@ -8,7 +8,7 @@ import pytest
 
 from tests.web.lifecycle_setup import Lifecycle
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from tests.harness.running_fleet import RunningFleet
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def _lost_zone() -> RunningFleet:

@@ -19,7 +19,7 @@ from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, template
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 GROW = {"graceMinutes": 2, "zoneLoss": "Grow"}
 

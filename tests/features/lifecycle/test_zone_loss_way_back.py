@@ -13,7 +13,7 @@ from tests.features.lifecycle.test_zone_loss import GROW, Web
 from tests.harness.running_fleet import NEW, quick
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("cause", ["notice"] + ["request"] * THOROUGH)

@@ -19,7 +19,7 @@ from tests.harness.running_fleet import OLD, vm
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 def lose_record(fleet: MigratingFleet) -> None:

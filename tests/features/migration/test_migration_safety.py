@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from providers.middleware import Change
 
 T = TypeVar("T")
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 
 def before_deallocation(**spec: Any) -> tuple[MigratingFleet, PassReport]:
@@ -228,7 +228,7 @@ def survive_crash(number: int, *, is_sent: bool) -> bool:
     return crashing.number < 0
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("is_sent", [False, True])
 def test_crash_at_each_change(*, is_sent: bool) -> None:
     """After a crash before or after any request, a new process completes the migration and the way back within the floor."""

@@ -13,7 +13,7 @@ from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import NEW, pools, quick
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("through_sdk", [False, True])

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from controller.core.status.notifications import Notification
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 MINUTE = 60
 
@@ -280,7 +280,7 @@ def test_store_comes_back(tmp_path: Path) -> None:
     run_service(tmp_path, script)
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_takeover_of_many_alerts(tmp_path: Path) -> None:
     """A daemon that takes over more open alerts than it reads in one check repeats none of them."""
 

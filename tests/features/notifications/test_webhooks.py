@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SECRET = "T0123456789abcdefSECRET"  # noqa: S105 -- stands for the path of a webhook
 Server = tuple[str, list[tuple[str | None, Any]]]

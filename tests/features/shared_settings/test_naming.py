@@ -29,7 +29,7 @@ from tests.features.shared_settings.examples import compiled, example, spec
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NAMING = example("naming:")["template"]["naming"]
 

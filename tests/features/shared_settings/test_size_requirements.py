@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from providers.base import Catalog
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SIZES = example("vCpu:")["sizes"]
 V5 = {"vCpu": 4, "memoryGiB": 16, "versions": [5]}

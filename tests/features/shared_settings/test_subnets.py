@@ -17,7 +17,7 @@ from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, templat
 if TYPE_CHECKING:
     from providers.base import Catalog
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NETWORK = example("subnets:")["template"]["network"]
 A, B = NETWORK["subnets"]

@@ -21,7 +21,7 @@ from tests.harness.fakes.json_server import Asked, json_server, script
 from tests.harness.running_fleet import vm
 from tests.harness.source_files import ROOT
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 GUEST = script("guest/evenkeel-notices.py")
 PREEMPT, EARLY = GUEST.TYPES
 FOLDER = ROOT / "deploy" / "guest"
@@ -56,7 +56,7 @@ def check_refusals(url: str, vm_id: str) -> None:
             GUEST.request(url + path)
 
 
-@pytest.mark.slow(seconds=4, waits=True)
+@pytest.mark.slow
 def test_notice_reaches_the_fleet(tmp_path: Path) -> None:
     """The daemon of the page refuses notices without proof, and replaces the VM whose guest service posts one."""
     write_spec(tmp_path / "specs", "web", 2)

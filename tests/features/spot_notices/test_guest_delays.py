@@ -14,7 +14,7 @@ from tests.harness.running_fleet import vm
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 GUEST = script("guest/evenkeel-notices.py")
 PREEMPT, EARLY = GUEST.TYPES
 GIVE_UP = 30

@@ -18,7 +18,7 @@ from tests.features.spot_notices.stand_ins import authority_file
 from tests.harness.builders import NOW
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_checks_and_log_lines_are_limited(tmp_path: Path) -> None:
     """A hundred notices are checked in a second, each status is logged once, and a lost file of authorities refuses all."""
     seconds, lines = 0, []

@@ -17,7 +17,7 @@ from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 PREEMPT, EARLY = NoticeType.PREEMPT, NoticeType.EARLY
 
 

@@ -15,7 +15,7 @@ from tests.features.spot_notices.stand_ins import LAST_YEAR, attested, authority
 from tests.harness.builders import NOW, SUBSCRIPTION
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 NONCE, DOMAIN = "0123456789", "metadata.azure.com"
 SIGNED = Attested("abc", SUBSCRIPTION, NONCE)
 _STAMP = "%m/%d/%y %H:%M:%S -0000"

@@ -13,7 +13,7 @@ from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import RunningFleet, quick, template
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 DAY = 24 * 60
 V1, V2, V3 = "30.0.1", "30.0.2", "30.0.10"

@@ -17,7 +17,7 @@ from tests.harness.builders import NOW
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, template
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 
 def _state(world: ManyFleets, name: str, label: str) -> FleetState:

@@ -17,7 +17,7 @@ from controller.core.plan import observe_context
 from controller.core.scaling.deletion_check import confirm_victims
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 KEEPING = {"actions": ["Replace"], "graceMinutes": 1, "keepFailed": {"hours": 5}}
 

@@ -10,7 +10,7 @@ from tests.cli.command_line import Shell
 from tests.harness.fakes.fake_arm import Reply, azure_setup
 from tests.providers.region_setup import IMAGES, REF, run
 
-pytestmark = pytest.mark.slow(seconds=0.05)
+pytestmark = pytest.mark.slow
 
 FOLLOW = "image: {follow: true}"
 

@@ -24,7 +24,7 @@ from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, quick, template
 from tests.harness.thorough import THOROUGH
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(hours=24), "env=dev"),))
 DEV_AND_PROD = {"dev": "dev", "prod": "prod"}

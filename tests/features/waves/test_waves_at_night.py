@@ -17,7 +17,7 @@ from providers.errors import Transient
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, quick, template
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
 ENVS = {"dev": "dev", "prod": "prod"}

@@ -21,7 +21,7 @@ from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.thorough import one_in
 from tests.harness.worker_fleet import WorkerFleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def busy(**spec: Any) -> WorkerFleet:

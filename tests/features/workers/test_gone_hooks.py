@@ -18,7 +18,7 @@ from tests.harness.running_fleet import RunningFleet, vm
 if TYPE_CHECKING:
     from providers.base import ScaleSetSnapshot
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def fleet(answers: object = HookResult.DONE, **spec: Any) -> RunningFleet:

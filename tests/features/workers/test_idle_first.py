@@ -20,7 +20,7 @@ from tests.harness.scaling_fleet import autoscale
 from tests.harness.thorough import one_in
 from tests.harness.worker_fleet import WorkerFleet
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def closing() -> tuple[WorkerFleet, str]:

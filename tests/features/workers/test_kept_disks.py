@@ -18,7 +18,7 @@ from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 KEEP = {"how": "Deallocate"}
 ALL = {vm(1), vm(2), vm(3)}
 NIGHT_BEGINS, NIGHT_ENDS = 60, 240

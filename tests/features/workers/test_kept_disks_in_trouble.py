@@ -10,7 +10,7 @@ from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_nig
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 SPOT = {"spot": {"regularPercentageAboveBase": 0, "evictionPolicy": "Deallocate"}}
 
 

@@ -13,7 +13,7 @@ from tests.docs.pages import DOCS, blocks
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 IDLE, _, _, NIGHTS = (one.text for one in blocks(DOCS / "workers.md"))
 
 

@@ -20,7 +20,7 @@ from tests.harness.fakes.json_server import Asked, json_server, script
 from tests.harness.running_fleet import vm
 from tests.harness.source_files import ROOT
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 WORKERS = script("workers/workers.py")
 CONFIGS = [
     to_python(compose(one.text).documents[0].root) for one in blocks(DOCS / "worker-recipes.md")

@@ -46,7 +46,7 @@ class InRealTime:
             return pool.submit(asyncio.run, hooks.call(fleet, calls)).result()
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 def test_example(tmp_path: Path) -> None:
     """The idle VM is closed, ends the job that it got meanwhile, is deleted, and its registration is removed."""
     fields, config, program = [one.text for one in blocks(DOCS / "workers.md")][:3]

@@ -53,7 +53,7 @@ def api(tmp_path: Path) -> OpenApi:
     return OpenApi(tmp_path)
 
 
-@pytest.mark.slow(seconds=12)
+@pytest.mark.slow
 def test_all_comparisons() -> None:
     """Every difference has a reason, every reason is needed, and both files show the current results.
 

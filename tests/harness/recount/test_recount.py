@@ -34,7 +34,7 @@ def first_contradiction(seeds: Iterable[int]) -> str:
     return ""
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 def test_numbers_are_true_on_all_surfaces() -> None:
     """Text, Markdown, JSON, exit status, conditions, metrics and page show what the VMs and the spec really are."""
     assert first_contradiction(one_in(50, STATES)) == ""
@@ -113,7 +113,7 @@ FAULTS: Mapping[str, Bug] = {
 }
 
 
-@pytest.mark.slow(seconds=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_false_numbers_are_found(fault: str) -> None:
     """A fault of this kind in the product is found within a few hundred states."""

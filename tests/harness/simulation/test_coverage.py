@@ -27,7 +27,7 @@ OTHERS = 60
 ALL = sorted(EXPECTED)
 
 
-@pytest.mark.slow(seconds=9)
+@pytest.mark.slow
 def test_chosen_seeds_show_all_events() -> None:
     """Every fault, guard, reason and error happens in one of the chosen runs or a few others."""
     seen: Counter[str] = Counter()

@@ -16,7 +16,7 @@ SEEDS = (15304, 12642)
 """Short runs that together show every kind of failure."""
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_faulty_answers_violate_no_invariant() -> None:
     """Late, cut, empty, damaged, lost and repeated answers violate no invariant, and every kind of them happens."""
     seen: Counter[str] = Counter()

@@ -83,7 +83,7 @@ def test_guards_act_during_a_pass(guard: str) -> None:
     check(DURING_PASS[guard], f"blocked: {guard}")
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_guards_act_in_random_runs() -> None:
     """Every guard blocks a change in a random run: in one in which a guard last did, or in one of the first seeds."""
     seen: Counter[str] = Counter()

@@ -123,7 +123,7 @@ def test_invalid_expressions(text: str) -> None:
     assert (answer.status, answer.code) == (400, "InvalidTemplate")
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @given(st.text(alphabet="[]()',.ab01 -", max_size=40))
 def test_any_text_is_handled(text: str) -> None:
     """Any text in brackets is a valid expression or refused."""

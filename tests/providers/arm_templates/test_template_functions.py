@@ -13,7 +13,7 @@ from providers.arm_templates.evaluation import FUNCTION_NAMES, UNKNOWN, Scope, e
 from providers.arm_templates.relaxed_json import parse_relaxed
 from providers.arm_templates.scope import Budget
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 LINES = Path(__file__).with_name("function_examples.txt").read_text().splitlines()
 

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from tests.harness.fakes.fake_arm import Reply, SentRequest
 
-pytestmark = pytest.mark.slow(seconds=0.15)
+pytestmark = pytest.mark.slow
 
 LIST, SET, LOCKS, TAGS = "GET virtualMachines", "GET web", "GET locks", "PATCH web"
 
@@ -103,7 +103,7 @@ def after(requests: list[str], last: str) -> list[str]:
     return requests[requests.index(last) + 1 :]
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_requests_for_a_new_fleet() -> None:
     """Fifty VMs of the benchmark's spec cost eleven more requests, and leave neither open numbers nor the command's record."""
     text = (ROOT / "specs" / "web.yaml").read_text(encoding="utf-8")

@@ -140,7 +140,7 @@ def test_changes_are_not_repeated() -> None:
     assert requests == ["DELETE", "DELETE"]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_endless_answers_are_cut() -> None:
     """An answer that is longer than any of Azure's is an error, and does not fill the memory."""
 
@@ -213,7 +213,7 @@ def compressed(status: str, body: bytes) -> RawServer:
     return RawServer(head.encode() + body)
 
 
-@pytest.mark.slow(seconds=0.4)
+@pytest.mark.slow
 def test_compressed_answers_have_the_same_limit() -> None:
     """A small answer that is longer than the limit when it is decompressed is an error."""
     server = compressed("200 OK", gzip.compress(b"{}" + b" " * 2**26, compresslevel=1))

@@ -8,7 +8,7 @@ from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.providers.contract import ProviderContract
 from tests.providers.lifecycle_contract import LifecycleContract
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 class TestAzureAdapter(ProviderContract, LifecycleContract):

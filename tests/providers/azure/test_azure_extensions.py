@@ -120,7 +120,7 @@ def test_fleet_gets_its_extensions() -> None:
     assert not any("/virtualMachines/" in sent.path for sent in cloud.transport.sent)
 
 
-@pytest.mark.slow(seconds=0.6)
+@pytest.mark.slow
 def test_failed_extension_is_reported() -> None:
     """A failed extension is reported with Azure's code and message, and not installed again."""
     region = an_empty_region(extensions=(ExtensionFault("backup", instance="web-000002"),))
@@ -339,7 +339,7 @@ def test_guest_settings_reach_azure() -> None:
     assert "extensions" not in properties
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_manual_change_is_drift() -> None:
     """A manual change of a VM is reported as drift, field by field."""
     cloud = EmulatedCloud()

@@ -36,7 +36,7 @@ from tests.harness.fakes.fake_arm import Reply, Responder, SentRequest, an_error
 from tests.providers.azure.arm_documents import a_vm, arm_with
 from tests.providers.region_setup import REF, ZONAL, a_request, run
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 Call = Callable[[AzureProvider], Coroutine[Any, Any, object]]
 

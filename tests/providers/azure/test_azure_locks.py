@@ -28,7 +28,7 @@ from tests.harness.crash import live_members
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, SentRequest, an_error
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NETWORK = f"{REF.resource_group_id}/providers/Microsoft.Network"
 DISKS = f"{REF.resource_group_id}/providers/Microsoft.Compute/disks"

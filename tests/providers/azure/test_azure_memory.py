@@ -6,7 +6,7 @@ import pytest
 
 from benchmarks.workloads import memory_per_vm, vm_list_page
 
-pytestmark = pytest.mark.slow(seconds=1.2)
+pytestmark = pytest.mark.slow
 
 
 def test_instances_use_little_memory() -> None:

@@ -29,7 +29,7 @@ from tests.providers.cloud_under_test import (
 )
 from tests.providers.region_setup import SETTLE_SECONDS, VM_WITH_PUBLIC_IP, a_request, run
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 GRACE_SECONDS = 1800.0
 VM_DOCUMENT: Document = {
@@ -100,7 +100,7 @@ def changes(cloud: EmulatedCloud) -> list[str]:
     return [f"{one.method} {one.path.split('/')[-2]}" for one in sent]
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_orphans_are_tagged_before_deletion() -> None:
     """Orphaned resources that are free are tagged first, and deleted half an hour later."""
     cloud, memory = cloud_with_orphans()

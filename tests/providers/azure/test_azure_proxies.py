@@ -17,7 +17,7 @@ from tests.harness.source_files import ROOT
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.7)
+pytestmark = pytest.mark.slow
 
 LOG_IN = """\
 import asyncio, sys

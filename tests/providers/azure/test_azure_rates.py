@@ -230,7 +230,7 @@ def test_used_up_limit_delays_requests(*, published_limits: bool) -> None:
     assert setup.clock.slept == [20]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 def test_no_waiting_without_published_limits() -> None:
     """Without published limits, requests wait only after a 429."""
     setup = azure_setup(arm_with(), published_limits=False)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from providers.base import Catalog
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def command(

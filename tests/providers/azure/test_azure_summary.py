@@ -25,7 +25,7 @@ from tests.providers.region_setup import ZONAL, a_request, an_empty_region
 if TYPE_CHECKING:
     from providers.base import ScaleSetRef
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 RUNNING = (ProvisioningState.SUCCEEDED, PowerState.RUNNING)
 

@@ -111,7 +111,7 @@ def test_thousand_creations_use_the_limit(fleets: int, replicas: int) -> None:
     assert took <= 1.05 * bound
 
 
-@pytest.mark.slow(seconds=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("members", one_in(2, [200, 1000]))
 def test_deletions_are_sent_in_batches(members: int) -> None:
     """Half of a fleet is deleted in batches of fifty, without single deletions and without a 429."""
@@ -132,7 +132,7 @@ def test_deletions_are_sent_in_batches(members: int) -> None:
     assert 429 not in {each.status for each in recorder.responses}
 
 
-@pytest.mark.slow(seconds=10)
+@pytest.mark.slow
 def test_life_of_the_largest_fleet() -> None:
     """A thousand VMs are created without the reserved fifth of the limit, then only read, and then reduced."""
     recorder = Recorder(reserve=0.2)

@@ -67,7 +67,7 @@ class Azure:
         return [at for line, at in self.requests if line == request]
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("retry_after", "first_check", "waits"),
     [
@@ -88,7 +88,7 @@ def test_waits_follow_retry_after(retry_after: str, first_check: float, waits: l
     assert found[: len(waits)] == waits
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_wait_begins_with_the_last_change() -> None:
     """What the command does after its last change does not delay the first check."""
     azure = Azure("1")
@@ -96,7 +96,7 @@ def test_wait_begins_with_the_last_change() -> None:
     assert azure.times(VM_LIST)[0] - azure.times("PUT web-000001")[0] == pytest.approx(1)
 
 
-@pytest.mark.slow(seconds=0.5)
+@pytest.mark.slow
 def test_requests_for_fifty_vms() -> None:
     """At Azure's speed, fifty VMs run after at most 65 seconds, four lists of VMs and 65 requests."""
     azure = Azure()
@@ -131,7 +131,7 @@ def test_wait_after_an_update_of_tags() -> None:
     assert [settled_seconds(one) for one in (None, 0, 1, 10)] == [1, 0.25, 0.25, 1]
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_sizes_are_read_early_and_once() -> None:
     """Three fleets that start together share one list of sizes, which is requested before any list of VMs."""
     azure, plain = Azure(), a_fleet(pools=(a_pool(1),))

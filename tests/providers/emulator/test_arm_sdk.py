@@ -173,7 +173,7 @@ def test_pages_through_the_sdk(tmp_path: Path) -> None:
     run(story())
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_catalog_through_the_sdk(tmp_path: Path) -> None:
     """The SDK reads sizes, usages and disks."""
 

@@ -31,7 +31,7 @@ from tests.providers.emulator.templates import (
 
 __all__ = ["azure_compute"]
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 TEMPLATE = a_template(a_network_resource(), a_nic_resource())
 

@@ -15,7 +15,7 @@ from tests.providers.emulator import test_kinds_scale_sets as sets
 from tests.providers.emulator.owner import HERE
 from tests.providers.emulator.test_arm_fuzz import INVALID_VALUES
 
-pytestmark = pytest.mark.slow(seconds=0.3)
+pytestmark = pytest.mark.slow
 
 SNAPSHOT = {"id": images.SNAPSHOT}
 DISK = {"lun": 1, "createOption": "Empty", "diskSizeGB": 8}

@@ -22,7 +22,7 @@ from tests.providers.emulator.deployments.stories import send
 from tests.providers.emulator.owner import HERE, Owner
 from tests.providers.emulator.templates import a_template
 
-pytestmark = pytest.mark.slow(seconds=0.02)
+pytestmark = pytest.mark.slow
 
 OTHER = f"{SUBSCRIPTION_ID}/resourceGroups/other"
 NETWORK = f"{OTHER}/providers/Microsoft.Network"

@@ -8,7 +8,7 @@ from providers.simulated.world.scenario import CommandOutput
 from tests.harness.fakes.arm_clients import COMPUTE, RESOURCE_GROUP, VM, VMS
 from tests.providers.emulator.owner import Owner
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NETWORK = f"{RESOURCE_GROUP}/providers/Microsoft.Network"
 OUTPUTS = (

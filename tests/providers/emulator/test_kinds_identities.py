@@ -10,7 +10,7 @@ from providers.simulated.region_file import encode
 from tests.harness.fakes.arm_clients import COMPUTE, LOCKS, RESOURCE_GROUP, SUBSCRIPTION_ID, VM
 from tests.providers.emulator.owner import Owner
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 IDENTITY = f"{RESOURCE_GROUP}/providers/Microsoft.ManagedIdentity/userAssignedIdentities/i"
 ASSIGNMENTS = "providers/Microsoft.Authorization/roleAssignments"

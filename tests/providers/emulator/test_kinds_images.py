@@ -10,7 +10,7 @@ from providers.simulated.region_file import decode, encode
 from tests.harness.fakes.arm_clients import COMPUTE, IMAGE, SUBSCRIPTION_ID, VM, VMS, Client, a_vm
 from tests.providers.emulator.owner import HERE, Owner
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SNAPSHOT, MANAGED, GALLERY = (
     f"{COMPUTE}/snapshots/s",

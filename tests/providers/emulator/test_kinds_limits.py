@@ -16,7 +16,7 @@ from tests.harness.fakes.arm_clients import (
 )
 from tests.providers.emulator.owner import Owner
 
-pytestmark = pytest.mark.slow(seconds=0.02)
+pytestmark = pytest.mark.slow
 
 
 def test_empty_lists() -> None:

@@ -7,7 +7,7 @@ import pytest
 from tests.harness.fakes.arm_clients import COMPUTE, LOCKS, RESOURCE_GROUP, SUBSCRIPTION_ID, VM
 from tests.providers.emulator.owner import HERE, Owner
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 TARGET = f"{SUBSCRIPTION_ID}/resourceGroups/new-rg"
 MOVE = f"{RESOURCE_GROUP}/moveResources"

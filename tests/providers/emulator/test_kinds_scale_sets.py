@@ -16,7 +16,7 @@ from tests.harness.fakes.arm_clients import (
 )
 from tests.providers.emulator.owner import Owner
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 MEMBERS = f"{SCALE_SET}/virtualMachines"
 LARGER = {"sku": {"name": "Standard_D4s_v5"}}

@@ -19,7 +19,7 @@ from tests.harness.fakes.arm_clients import (
 from tests.providers.emulator.network_bodies import SSH_RULE
 from tests.providers.emulator.test_arm_fuzz import damaged
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NETWORK = f"{RESOURCE_GROUP}/providers/Microsoft.Network"
 REGION = f"{SUBSCRIPTION_ID}/providers/Microsoft.Network/locations/westeurope"

@@ -179,7 +179,7 @@ LANGUAGE: dict[str, list[list[object]]] = {
 }
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_language() -> None:
     """Each query has its rows."""
     client = a_client_with_scale_set(instances=3)
@@ -199,7 +199,7 @@ def test_names_of_columns() -> None:
     assert list(query_resources(client, VM_ROWS).json["data"][0]) == list(COLUMNS)
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

@@ -23,7 +23,7 @@ from tests.harness.fakes.arm_clients import (
 )
 from tests.providers.region_setup import ADDRESS
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 NICS = f"{RESOURCE_GROUP}/providers/Microsoft.Network/networkInterfaces"
 KEY = {"path": "/home/me/.ssh/authorized_keys", "keyData": "ssh-ed25519 AAAAC3Nz"}

@@ -24,7 +24,7 @@ from tests.harness.fakes.arm_clients import (
 )
 from tests.providers.emulator.test_arm_fuzz import damaged
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 DISKS = f"{COMPUTE}/disks"
 DATA, OTHER = f"{DISKS}/data", f"{VMS}/other"

@@ -22,7 +22,7 @@ from tests.providers.simulated.test_region_file import SCENARIO, random_changes
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.slow(seconds=0.2)
+pytestmark = pytest.mark.slow
 
 SUBSCRIPTION = f"/subscriptions/{Settings().subscription}"
 GROUP = f"{SUBSCRIPTION}/resourceGroups/many-rg"

@@ -64,7 +64,7 @@ def test_addresses_of_shared_documents(tmp_path: Path) -> None:
     assert [name for name in found if name.endswith("-ip")] == ["web-000002-ip", "web-000003-ip"]
 
 
-@pytest.mark.slow(seconds=0.3)
+@pytest.mark.slow
 def test_large_region_lists_earlier_names() -> None:
     """In a large region, a first search finds the likely names and all that are named like a disk of the owner."""
     region = filled_region(FLEETS, MEMBERS)
@@ -86,7 +86,7 @@ def test_large_region_lists_earlier_names() -> None:
     assert fleets_found() == {**whole, "odd": 1, "old": 2}
 
 
-@pytest.mark.slow(seconds=2)
+@pytest.mark.slow
 def test_gaps_cost_little(tmp_path: Path) -> None:
     """In a dry run, one fleet that lost a VM adds few calls for each other VM, and many such fleets add no more each."""
     write_specs(tmp_path, FLEETS, MEMBERS)

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
     from providers.simulated.region import SimulatedRegion
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 SCENARIO: dict[str, Any] = {
     "list_lag": 15.0,

@@ -56,7 +56,7 @@ def dry_run(region: SimulatedRegion, fleets: Any) -> tuple[PassReport, ...]:
     return run(reconcile_once(fleets, SimulatedProvider(region), region.clock, dry_run=True))
 
 
-@pytest.mark.slow(seconds=0.2)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_streamed_region_continues(tmp_path: Path, seed: int) -> None:
     """With faults, extensions and appended changes, a streamed region behaves and is saved like the original."""
@@ -193,7 +193,7 @@ def test_nothing_is_appended_to_a_cut_line(tmp_path: Path) -> None:
     assert "new" in instance_names(load(path))
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_index_of_many_equals_single_puts() -> None:
     """An index that is built at once has the members, the order and the usage of one that is built VM by VM."""
     region, single = a_region(instances=4), VmIndex()
@@ -208,7 +208,7 @@ def test_index_of_many_equals_single_puts() -> None:
     }
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "drifting"),
     [
@@ -231,7 +231,7 @@ def test_same_plans(tmp_path: Path, before: str, after: str, drifting: int) -> N
     assert first == second
 
 
-@pytest.mark.slow(seconds=0.1)
+@pytest.mark.slow
 def test_emulator_shows_the_same_vms(tmp_path: Path) -> None:
     """The emulator lists and changes VMs with shared documents like others."""
     text, answers = encode(filled_region(1, 2)), []
@@ -244,7 +244,7 @@ def test_emulator_shows_the_same_vms(tmp_path: Path) -> None:
     assert answers[0] == answers[1]
 
 
-@pytest.mark.slow(seconds=0.7)
+@pytest.mark.slow
 def test_each_vm_costs_little(tmp_path: Path) -> None:
     """Another VM in a file adds few calls and little memory to a dry run."""
 

@@ -17,7 +17,7 @@ from tests.providers.emulator.deployments.test_template_language import ENDLESS,
 from tests.providers.emulator.templates import a_template, finish
 from tests.providers.emulator.test_resource_graph import LANGUAGE, query_resources
 
-pytestmark = pytest.mark.slow(seconds=0.5)
+pytestmark = pytest.mark.slow
 
 CASES = 100
 VALUES = (

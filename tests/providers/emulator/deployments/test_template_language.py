@@ -33,7 +33,7 @@ from tests.providers.emulator.templates import (
     finish,
 )
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 
 def symbolic(resources: dict[str, Any], **overrides: Any) -> dict[str, Any]:

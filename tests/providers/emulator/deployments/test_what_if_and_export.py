@@ -25,7 +25,7 @@ from tests.providers.emulator.templates import (
     finish,
 )
 
-pytestmark = pytest.mark.slow(seconds=0.1)
+pytestmark = pytest.mark.slow
 
 PASSWORD = "Not-to-be-sh0wn"  # noqa: S105 -- of an emulated VM
 
