@@ -86,7 +86,7 @@ class Reader:
         if check_capacity:
             _check_capacity(scale_set, snapshot)
         ids = sorted(ref.instance_id(one.name) for one in snapshot.instances)
-        vms = await self._with_extensions(await self._all(ids, {"$expand": "userData"}))
+        vms = await self._read_extensions(await self._all(ids, {"$expand": "userData"}))
         related = await self._related([*vms, profile_as_vm(scale_set) or {}])
         autoscale, warnings = await self._autoscale(ref)
         warnings += (*_not_running(snapshot), *_read_only(ref, snapshot))
@@ -103,7 +103,7 @@ class Reader:
             raise Transient("TornList", f"Azure's lists of VMs differ in {some(sorted(differing))}")
         return snapshot
 
-    async def _with_extensions(self, vms: Mapping[str, Resource]) -> tuple[Resource, ...]:
+    async def _read_extensions(self, vms: Mapping[str, Resource]) -> tuple[Resource, ...]:
         """Read the extensions of which a VM shows only the id."""
         rows = [one for vm in vms.values() for one in entries(vm, "resources")]
         read = await self._all(text(one, "id") for one in rows if not at(one, "properties.type"))

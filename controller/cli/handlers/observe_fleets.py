@@ -69,7 +69,7 @@ def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
     with open_provider(source, read_only=True, fleets=prepared.fleets) as composition:
         result, reports = composition.run(observe_prepared(prepared, composition))
         if ports:
-            result = composition.run(_with_ports(result, composition, printer))
+            result = composition.run(_read_ports(result, composition, printer))
     print_errors(reports, printer)
     if trail is None:
         return result
@@ -125,7 +125,7 @@ async def observe_prepared(
     return result, reports
 
 
-async def _with_ports(
+async def _read_ports(
     result: ObservedFleets, composition: Composition, printer: Printer
 ) -> ObservedFleets:
     found = {}

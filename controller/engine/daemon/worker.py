@@ -249,7 +249,7 @@ async def _plan_and_act(
     fleet = replace(fleet, is_frozen=state.accepted_spec.still_scales)
     planned = await plan(fleet)
     if planned.plan is not None and planned.plan.is_managed_elsewhere:
-        fleet = await _with_older_revision(deps, state, fleet, planned)
+        fleet = await _read_older_revision(deps, state, fleet, planned)
         planned = await plan(fleet)
     while _waits_for_edits(deps, state, planned) and await _has_waited(deps, state, planned):
         planned = await plan(fleet)
@@ -298,7 +298,7 @@ def _needs_whole_edit(deps: Dependencies, state: FleetState, planned: PassReport
     return planned.plan is not None and not is_harmless(planned.plan)
 
 
-async def _with_older_revision(
+async def _read_older_revision(
     deps: Dependencies, state: FleetState, fleet: Fleet, planned: PassReport
 ) -> Fleet:
     """Add the revision that another controller uses, if that of this spec descends from it."""

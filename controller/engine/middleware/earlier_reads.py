@@ -104,7 +104,7 @@ class _Reusing(Middleware):
             found = await (self._scale_set_first(ref) if first else super().observe(ref))
             earlier.read_at = found.observed_at
         else:
-            found = known if read is Read.NOTHING else await self._with_present_vms(ref, known)
+            found = known if read is Read.NOTHING else await self._read_present_vms(ref, known)
             earlier.is_reused = True
         earlier.snapshot = found
         return found
@@ -145,7 +145,7 @@ class _Reusing(Middleware):
         listed = await self.observe_instances(ref, found)
         return replace(listed, observed_at=found.observed_at)
 
-    async def _with_present_vms(
+    async def _read_present_vms(
         self, ref: ScaleSetRef, known: ScaleSetSnapshot
     ) -> ScaleSetSnapshot:
         """List the VMs. The pass may be the last one, so the scale set is read too unless it will be written."""
