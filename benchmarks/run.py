@@ -9,6 +9,7 @@ a fixed piece of plain Python measured in the same run, so that results from dif
 from __future__ import annotations
 
 import argparse
+import gc
 import json
 import os
 import resource
@@ -105,6 +106,8 @@ def _measure_here(name: str) -> dict[str, float]:
     from benchmarks import workloads
 
     work = getattr(workloads, name)()
+    # Otherwise a full collection of what the imports and the setup have created can fall into the work.
+    gc.collect()
     started = time.process_time()
     work()
     spent = time.process_time() - started
