@@ -261,6 +261,11 @@ class Pool:
     spare: int = 0
 
     @property
+    def count(self) -> int:
+        """The number of VMs that the pool should have now."""
+        return self.replicas
+
+    @property
     def spare_in_force(self) -> int:
         """The spare VMs among ``replicas``. There are none while an override or a migration sets the number."""
         return self.spare if self.spec_replicas is None and not self.withheld else 0
@@ -577,3 +582,8 @@ class Fleet:
     def replicas(self) -> int:
         """Desired number of VMs in all pools."""
         return sum(pool.replicas for pool in self.pools)
+
+    @property
+    def count(self) -> int:
+        """The number of VMs that all pools should have now."""
+        return sum(pool.count for pool in self.pools)

@@ -70,7 +70,7 @@ class Offers:
         named = ("--pool", pool.name) if len(fleet.pools) > 1 else ()
         count = (
             "--replicas",
-            str(pool.replicas - pool.spare_in_force),
+            str(pool.count - pool.spare_in_force),
             *(("--for", "2h") if pool.autoscale else ()),
         )
         yield self._offer(state, "scale", state.label, *named, *count)

@@ -163,7 +163,7 @@ def _notes(
         reason = f" ({previous.reason})" if previous.reason else ""
         yield f"The override of {previous.owner} was {_words(previous)}{reason}."
     if override or previous:
-        written = counts.as_written(pool).replicas - pool.spare
+        written = counts.as_written(pool).count - pool.spare
         spare = f" and {pool.spare} spare" * bool(pool.spare)
         rule = (
             "autoscale decides"

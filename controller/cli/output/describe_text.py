@@ -193,7 +193,7 @@ def _spec(fleet: Fleet, screen: Screen) -> list[str]:
 
 def _replicas(pools: Sequence[Pool]) -> str:
     """Return the number in the spec, or the range that ``autoscale`` allows."""
-    rules = [one.autoscale or Autoscale.fixed(as_written(one).replicas) for one in pools]
+    rules = [one.autoscale or Autoscale.fixed(as_written(one).count) for one in pools]
     least, most = sum(one.min_replicas for one in rules), sum(one.max_replicas for one in rules)
     if spare := sum(one.spare for one in pools):
         return f"{most - spare} and {spare} spare"

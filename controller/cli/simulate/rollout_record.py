@@ -119,7 +119,7 @@ class RolloutRecord:
 
     def timeline_lines(self, screen: Screen) -> Iterator[str]:
         """Return a line for each step, and for each further part of the VMs."""
-        digits = len(str(max(self.most, self.fleet.replicas)))
+        digits = len(str(max(self.most, self.fleet.count)))
         width = max((len(one.rollout.pool) for one in self.timeline), default=0)
         for one in self.timeline:
             done, total = min(one.rollout.updated, one.rollout.desired), one.rollout.desired
@@ -145,7 +145,7 @@ class RolloutRecord:
             "    ",
             first="  ",
         )
-        yield f"  Lowest number of serving VMs: {min(self.serving, default=0)} of {self.fleet.replicas}. Highest number of VMs: {self.most}."
+        yield f"  Lowest number of serving VMs: {min(self.serving, default=0)} of {self.fleet.count}. Highest number of VMs: {self.most}."
         if self.spending:
             sentences = costs.spending_sentences(self.spending, is_change=True)
             yield from cost_lines(
@@ -158,7 +158,7 @@ class RolloutRecord:
         """Return the same facts as JSON."""
         return {
             "name": self.fleet.title,
-            "replicas": self.fleet.replicas,
+            "replicas": self.fleet.count,
             "result": self.result,
             "mismatch": self.mismatch or None,
             "start": time_text(self.start),

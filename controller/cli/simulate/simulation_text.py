@@ -133,7 +133,7 @@ def _fleet_entry(history: FleetHistory) -> Json:
     )
     return {
         "name": history.fleet.title,
-        "replicas": history.fleet.replicas,
+        "replicas": history.fleet.count,
         "instances": len(members),
         "convergedSince": None
         if history.converged_since is None

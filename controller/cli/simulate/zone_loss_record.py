@@ -56,7 +56,7 @@ class ZoneLossRecord:
 
     def counts(self, seconds: float, zones: Counter[str | None], pools: Counter[str]) -> Counts:
         """Return a sample from the VMs of each zone, and the serving VMs of each pool."""
-        missing = (one.replicas - one.spare - pools[one.name] for one in self.fleet.pools)
+        missing = (one.count - one.spare - pools[one.name] for one in self.fleet.pools)
         by_zone = tuple(zones[zone] for zone in self.fleet.placement.zones)
         return Counts(seconds, pools.total(), sum(max(0, one) for one in missing), by_zone)
 
@@ -75,7 +75,7 @@ class ZoneLossRecord:
     @property
     def needed(self) -> int:
         """The replicas without spare VMs."""
-        return sum(pool.replicas - pool.spare for pool in self.fleet.pools)
+        return sum(pool.count - pool.spare for pool in self.fleet.pools)
 
     @property
     def minutes_short(self) -> int:
@@ -141,7 +141,7 @@ class ZoneLossRecord:
         return {
             "name": self.fleet.title,
             "replicas": self.needed,
-            "spare": self.fleet.replicas - self.needed,
+            "spare": self.fleet.count - self.needed,
             "outageSeconds": self.outage_seconds,
             "lowestServing": self._lowest,
             "minutesShort": self.minutes_short,

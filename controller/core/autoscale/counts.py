@@ -54,7 +54,7 @@ def _with_counts(fleet: Fleet, observed: Observed) -> Fleet:
 def as_written(pool: Pool) -> Pool:
     """Return a pool with the number that its spec has."""
     if pool.withheld:
-        pool = replace(pool, replicas=pool.replicas + pool.withheld, withheld=0)
+        pool = replace(pool, replicas=pool.count + pool.withheld, withheld=0)
     if pool.spec_replicas is None:
         return pool
     return replace(pool, replicas=pool.spec_replicas, spec_replicas=None, scaled_from=0)
@@ -67,14 +67,14 @@ def _with_count(pool: Pool, one: PoolCount | None) -> Pool:
     if rules := pool.autoscale:
         count = min(count, rules.max_replicas)
         highest = min(max(highest, count + warm_members(pool)), rules.max_replicas)
-    return replace(pool, replicas=count, spec_replicas=pool.replicas, scaled_from=highest)
+    return replace(pool, replicas=count, spec_replicas=pool.count, scaled_from=highest)
 
 
 def as_requested(fleet: Fleet) -> Fleet:
     """Return the fleet with the numbers down to which only a person's edit can have removed VMs."""
     if not any(pool.scaled_from for pool in fleet.pools):
         return fleet
-    pools = (replace(one, replicas=max(one.replicas, one.scaled_from)) for one in fleet.pools)
+    pools = (replace(one, replicas=max(one.count, one.scaled_from)) for one in fleet.pools)
     return replace(fleet, pools=tuple(pools))
 
 
@@ -203,7 +203,7 @@ def _assigned(
     tagged = {one.pool or "" for one in members}
 
     def room(pool: Pool) -> int:
-        least = pool.autoscale.min_replicas if pool.autoscale else as_written(pool).replicas
+        least = pool.autoscale.min_replicas if pool.autoscale else as_written(pool).count
         if entry := stored.get(pool.name):
             return max(least, entry.count)
         return least if pool.name in tagged else most_replicas(pool)
@@ -231,7 +231,7 @@ def _count(
 
 def most_replicas(pool: Pool) -> int:
     """Return the number in the spec whose edit removes VMs: ``maxReplicas`` or ``replicas``."""
-    return pool.autoscale.max_replicas if pool.autoscale else as_written(pool).replicas
+    return pool.autoscale.max_replicas if pool.autoscale else as_written(pool).count
 
 
 def _in_force(
@@ -264,7 +264,7 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
     if stored.is_unconfirmed:
-        state = replace(state, spec_replicas=pool.replicas)
+        state = replace(state, spec_replicas=pool.count)
     return replace(stored, state=state, is_unconfirmed=False)
 
 
@@ -285,13 +285,13 @@ def _autoscaled(
 
 def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -> PoolCount | None:
     """Return the entry of a pool with ``replicas`` while it has an override, or VMs that are left from one."""
-    if stored is None or stored.state.spec_replicas != pool.replicas:
+    if stored is None or stored.state.spec_replicas != pool.count:
         return None
     found = _with_override(stored, None, existing, now)
     override = found.state.override
     if override is None or override.is_minimum:
-        found = found.changed_to(max(found.count, pool.replicas), now)
-    return found if override or max(found.count, existing) > pool.replicas else None
+        found = found.changed_to(max(found.count, pool.count), now)
+    return found if override or max(found.count, existing) > pool.count else None
 
 
 def without_override(one: PoolCount, existing: int, now: datetime) -> PoolCount:

@@ -63,7 +63,7 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
         entry = _with_last_replicas(context, pool, entries[pool.name])
         entry, remembered = _with_startups(context, pool, entry, remembered)
         decision = decisions[pool.name] = decide(
-            pool.autoscale or Autoscale.fixed(counts.as_written(pool).replicas),
+            pool.autoscale or Autoscale.fixed(counts.as_written(pool).count),
             samples_of(pool) if samples_of and pool.autoscale else {},
             entry.state,
             _members(context, pool, existing[pool.name], remembered),

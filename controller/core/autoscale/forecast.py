@@ -102,8 +102,8 @@ def _count_at(context: PlanningContext, pool: Pool, at: datetime) -> int:
     """Return the count that schedules give a pool at a time. It keeps its present one, unless a schedule is the cause of that."""
     coming = _coming(context, pool)
     present, then = (schedules.in_force(coming, moment) for moment in (context.now, at))
-    is_scheduled = present is not None and pool.replicas <= present.replicas
-    least = pool.autoscale.min_replicas if pool.autoscale and is_scheduled else pool.replicas
+    is_scheduled = present is not None and pool.count <= present.replicas
+    least = pool.autoscale.min_replicas if pool.autoscale and is_scheduled else pool.count
     return max(least, then.replicas if then else 0)
 
 
@@ -133,7 +133,7 @@ def _changes(
         observed=replace(context.observed, catalog=catalog),
         pools=by_member,
     )
-    kept = [one for name, pool in pools.items() for one in members[name][: pool.replicas]]
+    kept = [one for name, pool in pools.items() for one in members[name][: pool.count]]
     for change in scaling.scale(then, kept):
         yield change, members[change.pool.name]
 
@@ -150,7 +150,7 @@ def _left_by(
                 (_planned(one.size.name, one.cell.priority), change.pool)
                 for one in (change.placed.choices if change.placed else ())
             ]
-            surplus = members[change.pool.replicas + counts.warm_members(change.pool) :]
+            surplus = members[change.pool.count + counts.warm_members(change.pool) :]
             catalog = catalog_after(
                 catalog, deleted=[(one, change.pool) for one in surplus], created=created
             )
@@ -175,7 +175,7 @@ def _shortage(
     catalog, added = left
     change = next(one for one, _ in _changes(context, catalog, at) if one.pool.name == pool.name)
     blocked = [one for one in change.blocked if one.reason in _LIMITS]
-    possible = change.pool.replicas - len(blocked)
+    possible = change.pool.count - len(blocked)
     if not blocked or possible >= schedule.replicas:
         return None
     where = f" of pool {pool.name}" if pool.name else ""

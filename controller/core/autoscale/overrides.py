@@ -62,7 +62,7 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     """Return why the deletions of an override would need an approval if a spec asked for them."""
     existing = counts.count_members(context.fleet, context.observed)
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
-    deleted = existing[pool.name] - max(override.replicas, pool.replicas * override.is_minimum)
+    deleted = existing[pool.name] - max(override.replicas, pool.count * override.is_minimum)
     if not limits.is_large_deletion(deleted, existing.total()):
         return None
     return (
@@ -91,9 +91,9 @@ def with_override(
         return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
     entry = entry or PoolCount(
-        State(existing if is_foreign else pool.replicas + pool.withheld), existing
+        State(existing if is_foreign else pool.count + pool.withheld), existing
     )
-    fixed = None if pool.autoscale else counts.as_written(pool).replicas
+    fixed = None if pool.autoscale else counts.as_written(pool).count
     entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
     wanted = max(override.replicas, entry.count if override.is_minimum else 0)
     entry = entry.changed_to(wanted, context.now)

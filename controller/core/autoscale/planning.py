@@ -36,13 +36,13 @@ def _returned(context: PlanningContext, draft: PlanDraft) -> int:
 
 def _for_lower_counts(context: PlanningContext, draft: PlanDraft) -> int:
     """Count those that the autoscaler or an override has asked for."""
-    pools = [pool for pool in context.fleet.pools if pool.scaled_from > pool.replicas]
+    pools = [pool for pool in context.fleet.pools if pool.scaled_from > pool.count]
     if not (pools and draft.explicit) or adoption.surplus(context):
         return 0
     chosen = Counter(
         pool.name for one in draft.explicit if (pool := context.pools.get(one.instance))
     )
-    return sum(min(chosen[pool.name], pool.scaled_from - pool.replicas) for pool in pools)
+    return sum(min(chosen[pool.name], pool.scaled_from - pool.count) for pool in pools)
 
 
 def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], ...]:
@@ -54,7 +54,7 @@ def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], 
     if not (plan.awaits_approval or fleet.is_frozen):
         # Until now, reverting a lowered maximum has restored the count.
         found = {
-            pool.name: found[pool.name].changed_to(pool.replicas + pool.withheld, context.now)
+            pool.name: found[pool.name].changed_to(pool.count + pool.withheld, context.now)
             for pool in fleet.pools
             if pool.name in found
         }

@@ -234,7 +234,7 @@ class PlanningContext:
         members = (*self.by_phase.active, *self.by_phase.failed)
         counted = (one for one in members if self.counts(one) and one.name not in self.lost)
         present = Counter(self.pools[one.name].name for one in counted)
-        return present - Counter({pool.name: pool.replicas for pool in self.fleet.pools})
+        return present - Counter({pool.name: pool.count for pool in self.fleet.pools})
 
     def members_of(self, pool: Pool, members: Iterable[Member]) -> tuple[Member, ...]:
         """Return the VMs that belong to a pool."""

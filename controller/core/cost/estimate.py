@@ -60,8 +60,8 @@ def _spare(fleet: Fleet, observed: Observed) -> list[PricedVm]:
     found: list[PricedVm] = []
     for pool in () if fleet.absent else with_counts(fleet, observed).pools:
         size = min(pool.sizes, key=lambda one: one.rank).name
-        added = Counter(spot_mix.targets(pool.spot, pool.replicas))
-        added -= Counter(spot_mix.targets(pool.spot, pool.replicas - pool.spare_in_force))
+        added = Counter(spot_mix.targets(pool.spot, pool.count))
+        added -= Counter(spot_mix.targets(pool.spot, pool.count - pool.spare_in_force))
         found += (vm_of(pool, size, priority) for priority in added.elements())
     return found
 

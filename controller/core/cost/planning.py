@@ -81,7 +81,7 @@ def shortage(context: PlanningContext) -> Blocked | None:
     terms, after = found.terms, found.kept + _refilled(context, found)
     for pool in context.fleet.pools:
         present = Counter(one.vm.priority for one in _of_pool(after, pool.name).elements())
-        missing = spot_mix.split_by_priority(pool, present, max(0, pool.replicas - present.total()))
+        missing = spot_mix.split_by_priority(pool, present, max(0, pool.count - present.total()))
         for priority, count in missing.items():
             kinds = (new_vm(pool, size.name, priority) for size in pool.sizes)
             after += Counter({min(kinds, key=terms.by_price): count})
@@ -187,11 +187,11 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     for pool in context.fleet.pools:
         own, before = _of_pool(present, pool.name), _of_pool(fleet.recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
-        chosen = _first(terms, own & before, pool.replicas)
-        chosen += _first(terms, own - before, pool.replicas - chosen.total())
+        chosen = _first(terms, own & before, pool.count)
+        chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
-        vacant += _first(terms, before - own, min(pool.replicas, before.total()) - chosen.total())
-    room = min(context.fleet.replicas, fleet.recorded.total()) - kept.total() - vacant.total()
+        vacant += _first(terms, before - own, min(pool.count, before.total()) - chosen.total())
+    room = min(context.fleet.count, fleet.recorded.total()) - kept.total() - vacant.total()
     released = _first(terms, fleet.recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
     used = Counter(one.size for one in vms if one.priority is Priority.REGULAR)
@@ -205,7 +205,7 @@ def _leaving_slots(context: PlanningContext, counted: Iterable[str]) -> list[Mem
     """Return the VMs that do not count, but still occupy a slot that will get a new one."""
     if context.fleet.identity is None:
         return []
-    names, replicas = set(counted), {pool.name: pool.replicas for pool in context.fleet.pools}
+    names, replicas = set(counted), {pool.name: pool.count for pool in context.fleet.pools}
     return [
         one
         for one in context.observed.owned

@@ -32,9 +32,9 @@ def budget_of(fleet: Fleet, pool: Pool) -> Budget:
     """Return the budget of a pool. At least one VM can be replaced."""
     update = fleet.update
     given = update.max_unavailable
-    missing = given.rounded_down(pool.replicas) if given else 0
+    missing = given.rounded_down(pool.count) if given else 0
     missing = max(1, missing) if fleet.identity else missing
-    surge = update.max_surge.rounded_up(pool.replicas)
+    surge = update.max_surge.rounded_up(pool.count)
     return _limited(fleet, surge if missing else max(1, surge), missing)
 
 

@@ -171,7 +171,7 @@ class Floor:
                 name: max(min(1, wanted), wanted - stuck[name]) for name, wanted in desired.items()
             }
         if action is Action.DRAIN:
-            missing[None] = fleet.replicas  # Like the command, count each pool alone.
+            missing[None] = fleet.count  # Like the command, count each pool alone.
         if not needs_substitute(self._context, reason, action):
             # A person's request and a voting group count every missing VM. Other work would wait for ever for a stopped one.
             lasting = stuck if work.candidate.is_scheduled and not fleet.quorum else Counter()
@@ -192,8 +192,8 @@ class Floor:
 
 
 def _replicas(context: PlanningContext) -> dict[str | None, int]:
-    found: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
-    return {**found, None: context.fleet.replicas}
+    found: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
+    return {**found, None: context.fleet.count}
 
 
 def _desired(
@@ -209,9 +209,9 @@ def _desired(
     allowed = allowance_after(context, draft)
     found |= {name: allowed.count(name) for name in draft.limited_pools}
     # The surplus VMs of a pool that has become smaller serve in place of the blocked ones.
-    surplus = sum(max(0, len(context.members_of(one, present)) - one.replicas) for one in pools)
+    surplus = sum(max(0, len(context.members_of(one, present)) - one.count) for one in pools)
     total = sum(found[one.name] for one in pools) + min(surplus, allowed.released.total())
-    return {**found, None: min(total, context.fleet.replicas)}
+    return {**found, None: min(total, context.fleet.count)}
 
 
 def _drained_for_requests(context: PlanningContext) -> Iterator[Member]:
@@ -322,4 +322,4 @@ def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence
     others = [one for one in present if one.name not in context.decisions.replacing]
     if not scaling.makes_room(context, others, marked):
         return 0
-    return max(1, context.fleet.replicas // early_deletion.ONE_IN)
+    return max(1, context.fleet.count // early_deletion.ONE_IN)

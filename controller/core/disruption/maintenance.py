@@ -57,7 +57,7 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
 def is_irreplaceable(context: PlanningContext, member: Member) -> bool:
     """Whether a VM is the only one of its pool, and no other would be created to serve while it is restarted."""
     pool = context.pools[member.name]
-    return pool.replicas == 1 and not restarts_with_substitute(context.fleet)
+    return pool.count == 1 and not restarts_with_substitute(context.fleet)
 
 
 def is_offered(context: PlanningContext, member: Member) -> bool:

@@ -123,7 +123,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         return {}
     counted = (one for one in context.by_phase.active if one.name not in context.lost)
     surplus = Counter(context.pools[one.name].name for one in counted)
-    surplus -= Counter({pool.name: pool.replicas for pool in fleet.pools})
+    surplus -= Counter({pool.name: pool.count for pool in fleet.pools})
     room: Counter[str | None] = Counter(
         {one.name: budget_of(fleet, one).surge for one in fleet.pools}
     )

@@ -187,7 +187,7 @@ def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
         # VMs that are missing may only be missing in the list.
         if done:
             entries[key] = entries[key].after(done, remaining)
-        elif not remaining and len(context.by_phase.active) >= context.fleet.replicas:
+        elif not remaining and len(context.by_phase.active) >= context.fleet.count:
             entries[key] = Reach()
     # Other operations stay on record, so that undoing an edit neither repeats nor ends them.
     others = {

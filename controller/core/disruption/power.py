@@ -96,9 +96,9 @@ def _too_few(context: PlanningContext, member: Member) -> str:
     if not others:
         return "no other VM would serve"
     allowed = max(1, budget_of(context.fleet, pool).missing)
-    if len(others) < pool.replicas - allowed:
+    if len(others) < pool.count - allowed:
         where = f" of pool {pool.name}" if pool.name else ""
-        words = f"without it, {len(others)} of {pool.replicas} VMs{where} would serve"
+        words = f"without it, {len(others)} of {pool.count} VMs{where} would serve"
         return f"{words}; only {'one' if allowed == 1 else allowed} may be unavailable at a time"
     return ""
 

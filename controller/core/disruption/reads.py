@@ -61,7 +61,7 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     has_lost_tags = observed.exists and observed.serials is None
     is_drained = any(record.has_no_traffic for record in found)
     # A scale-in must know which VMs get no connections before it chooses others.
-    may_begin = len(observed.owned) > fleet.replicas or any(not record.waits for record in found)
+    may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
     if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
@@ -110,7 +110,7 @@ def _images(fleet: Fleet, observed: Observed) -> Iterator[Document]:
             is_edited
             or has_disruptions
             or progress.state is State.ROLLING
-            or present[pool.name] < pool.replicas
+            or present[pool.name] < pool.count
         ):
             continue
         is_over = progress.state in {State.IDLE, State.DONE} and not is_edited

@@ -77,7 +77,7 @@ def _continued(
 ) -> Iterator[Candidate]:
     every = [one for one, _ in marked]
     pool = context.pools[every[0].name]
-    lacking = pool.replicas - len(members.active(context, pool)) + len(every)
+    lacking = pool.count - len(members.active(context, pool)) + len(every)
     # Without a surplus, the tag ``evenkeel-replaces`` of a VM is from an earlier replacement that was not completed.
     successors = context.by_phase.active if lacking < len(every) else ()
     succeeded = {one.instance.tags.get(REPLACES) for one in successors}
@@ -105,7 +105,7 @@ def _is_surplus(
     if reason is Reason.SPOT_RETURN:
         regular = sum(one.instance.priority is Priority.REGULAR for one in present)
         is_wanted = context.fleet.rebalance is not None and context.fleet.rebalance.return_to_spot
-        return is_wanted and regular > spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR]
+        return is_wanted and regular > spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR]
     substitute = next(
         (one for one in present if one.instance.tags.get(REPLACES) == member.name), None
     )
@@ -229,7 +229,7 @@ def _regular_surplus(
     present = sum(
         one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
     )
-    surplus = present - spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR]
+    surplus = present - spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR]
     regular = [one for one in movable if one.instance.priority is Priority.REGULAR]
     return islice(_free(context, regular), surplus) if surplus > 0 else iter(())
 
@@ -237,7 +237,7 @@ def _regular_surplus(
 def _cooldown(context: PlanningContext, *, is_urgent: bool) -> Blocked | None:
     """Return why the fleet is not calm enough. VMs leave an excluded zone without waiting for the cooldown."""
     by_phase, fleet = context.by_phase, context.fleet
-    is_complete = all(len(members.active(context, one)) == one.replicas for one in fleet.pools)
+    is_complete = all(len(members.active(context, one)) == one.count for one in fleet.pools)
     if by_phase.creating or by_phase.deleting or not is_complete or fleet.rebalance is None:
         return _CHANGING
     # Scale-outs and evictions leave a new VM without this tag.
@@ -304,7 +304,7 @@ def _lacking_regular(context: PlanningContext, pool: Pool) -> int:
     present = sum(
         one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
     )
-    return max(0, spot_mix.targets(pool.spot, pool.replicas)[Priority.REGULAR] - present)
+    return max(0, spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR] - present)
 
 
 def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:

@@ -105,7 +105,7 @@ def _needing_successor(
     members = context.members_of(pool, context.by_phase.active)
     succeeded = {one.instance.tags.get(REPLACES) for one in members}
     old = [one for one in members if one.name in replaced]
-    lacking = max(0, pool.replicas - (len(members) - len(old)))
+    lacking = max(0, pool.count - (len(members) - len(old)))
     yield from sorted(old, key=lambda one: one.name in succeeded)[:lacking]
 
 

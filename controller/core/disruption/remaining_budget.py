@@ -226,7 +226,7 @@ def _with_surplus(context: PlanningContext, pool: Pool) -> tuple[Mapping[str, in
     """Count the VMs of a pool by domain, and in the fullest one from which a scale-in can delete one; 0 if it cannot."""
     members = context.members_of(pool, context.by_phase.active)
     counts = Counter(context.topology.domain_of(one) for one in members)
-    if sum(context.health[one.name] is Answer.YES for one in members) <= pool.replicas:
+    if sum(context.health[one.name] is Answer.YES for one in members) <= pool.count:
         return counts, 0
     deletable = (one for one in members if context.blockers.may_delete(one.name))
     return counts, max((counts[context.topology.domain_of(one)] for one in deletable), default=0)

@@ -201,7 +201,7 @@ def _with_limits(context: PlanningContext, candidate: Candidate) -> Candidate:
 
 def _too_young(context: PlanningContext, member: Member) -> Blocked | None:
     # If the old VM was deleted first, only the number shows that there was one.
-    is_later = (serial_of(member.name) or 0) > context.fleet.replicas
+    is_later = (serial_of(member.name) or 0) > context.fleet.count
     if REPLACES not in member.instance.tags and not is_later:
         return None
     created = member.instance.created_at

@@ -212,7 +212,7 @@ class _Advancer:
         progress = advance.advance(context).get(pool.name)
         if progress is None or steps.present_step(context.fleet, progress) is None:
             return None
-        if context.health[member.name] is not Answer.YES or self._left[pool.name] <= pool.replicas:
+        if context.health[member.name] is not Answer.YES or self._left[pool.name] <= pool.count:
             return None
         skipped = steps.skipped(context, pool, progress)
         others = (
@@ -220,7 +220,7 @@ class _Advancer:
         )
         if (
             any(name not in self._leaving and name not in skipped for name in others)
-            or not pool.replicas
+            or not pool.count
         ):
             return None
         return Blocked(
@@ -323,7 +323,7 @@ def _without_substitute(
 ) -> frozenset[str]:
     """Return the marked VMs whose deletion makes their pool smaller, as that of other surplus VMs does."""
     leaving = {one.name for one in marked} | set(context.decisions.replacing)
-    unfilled = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
+    unfilled = Counter({pool.name: pool.count for pool in context.fleet.pools})
     unfilled.subtract(context.pools[one.name].name for one in present if one.name not in leaving)
     succeeded = {one.instance.tags.get(REPLACES) for one in present}
     found: list[str] = []

@@ -86,8 +86,8 @@ def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str 
             returning.update(where)
         else:
             serving.update(where)
-    wanted: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
-    return {one for one in returning if serving[one] < wanted.get(one, context.fleet.replicas)}
+    wanted: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
+    return {one for one in returning if serving[one] < wanted.get(one, context.fleet.count)}
 
 
 class _Drainer:

@@ -77,7 +77,7 @@ def _can_be_replaced(context: PlanningContext, member: Member, *, is_imminent: b
     if is_imminent:
         return not is_switched_off(context, pool)
     present, replaced = context.cached((_active, pool.name), lambda facts: _active(facts, pool))
-    if context.fleet.scale_in.deallocates and len(present - replaced) > pool.replicas:
+    if context.fleet.scale_in.deallocates and len(present - replaced) > pool.count:
         # The lower count would let it be deleted before its successor has served.
         return any(
             one.instance.tags.get(REPLACES) == member.name
@@ -101,7 +101,7 @@ def _within_limit(
     replaced = {one.instance.tags.get(REPLACES, "") for one in recent} - {""}
     # Successors show replacements for all reasons, but only until they are evicted or scaled in themselves.
     used = max(len(replaced | marked), _recorded(context))
-    room = -(-context.fleet.replicas * percent // 100) - used
+    room = -(-context.fleet.count * percent // 100) - used
     # A new VM often gets the same notice as the one that it replaces. One that is kept must not use up the room.
     possible = (
         one

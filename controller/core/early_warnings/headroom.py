@@ -56,14 +56,14 @@ def needs(fleet: Fleet, observed: Observed, forecast: Forecast | None) -> list[N
     found = []
     for pool in fleet.pools:
         surge = min(budget.budget_of(fleet, pool).surge, budget.fleet_budget(fleet).surge)
-        if has_surge and (surge := min(surge, pool.replicas)):
-            total = pool.replicas + surge
+        if has_surge and (surge := min(surge, pool.count)):
+            total = pool.count + surge
             found.append(Need(pool, "the surge of an update", total, total - present[pool.name]))
         if pool.autoscale is None:
             continue
         coming = occurrences(pool.autoscale.schedules, observed.observed_at, timedelta(0))
         peak = max(coming, key=lambda one: one.replicas, default=None)
-        if peak is None or peak.replicas <= pool.replicas:
+        if peak is None or peak.replicas <= pool.count:
             continue
         cause = f'schedule "{peak.name}"'
         if not any(one.startswith(cause) for one in warned):
@@ -167,7 +167,7 @@ def reservation_findings(
 
 def _short(need: Need, room: int, reason: Prevented, limit: str) -> Iterator[Finding]:
     possible = need.total - need.more + room
-    if possible < need.pool.replicas:
+    if possible < need.pool.count:
         # The blocked creations say so.
         return
     words = f"{need.cause} needs {counted(need.total, 'VM')}, but there is room for only {possible}: {limit}"

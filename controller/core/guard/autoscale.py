@@ -33,21 +33,21 @@ def check(proposal: Proposal) -> Iterator[str]:
     recorded = dict(plan.records).get(_TAG, stored)
     for pool in fleet.pools:
         if pool.autoscale or pool.spec_replicas is not None:
-            yield from _count(replace(pool, replicas=pool.replicas + pool.withheld), recorded)
+            yield from _count(replace(pool, replicas=pool.count + pool.withheld), recorded)
 
 
 def _count(pool: Pool, recorded: str) -> Iterator[str]:
-    subject = f"the count of {f'pool {pool.name}' if pool.name else 'the fleet'} is {pool.replicas}"
+    subject = f"the count of {f'pool {pool.name}' if pool.name else 'the fleet'} is {pool.count}"
     key, rules = hashlib.sha256(pool.name.encode()).hexdigest()[:4], pool.autoscale
     entry = re.search(rf"(?:^| ){key}=([0-9]+)/", recorded)
     least = (
         min((rules.min_replicas, *(one.min_replicas for one in rules.off_hours))) if rules else 0
     )
-    if rules and not least <= pool.replicas <= rules.max_replicas:
+    if rules and not least <= pool.count <= rules.max_replicas:
         yield f"{subject}, but must be between {least} and {rules.max_replicas}"
     elif (
         entry is None
-        or min(int(entry[1]), rules.max_replicas if rules else int(entry[1])) != pool.replicas
+        or min(int(entry[1]), rules.max_replicas if rules else int(entry[1])) != pool.count
     ):
         yield f"{subject}, but the scale set would not record that"
 
@@ -61,7 +61,7 @@ def without_approval(fleet: Fleet) -> int:
                 pool.scaled_from,
                 pool.autoscale.max_replicas if pool.autoscale else pool.scaled_from,
             )
-            - pool.replicas,
+            - pool.count,
         )
         for pool in fleet.pools
     )

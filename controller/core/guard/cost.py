@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     """Return the replicas of the fleet, or the VMs that it was allowed if a limit blocks more."""
     if fleet.quorum or not _is_limited(plan):
-        return fleet.replicas
+        return fleet.count
     recorded = parse_record(tag_values.read(observed, COST)).elements()
     allowed = Counter(one.pool for one in recorded)
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
@@ -30,8 +30,8 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     others = (one for one in observed.owned if one.name not in surplus)
     serving = Counter(one.pool or "" for one in others if _serves(one, observed))
     # A pool that has become smaller keeps its VMs until another one may grow.
-    most = Counter({pool.name: max(pool.replicas, serving[pool.name]) for pool in fleet.pools})
-    return min(fleet.replicas, (most & (allowed or serving)).total())
+    most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
+    return min(fleet.count, (most & (allowed or serving)).total())
 
 
 def _is_limited(plan: Plan) -> bool:

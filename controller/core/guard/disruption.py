@@ -110,7 +110,7 @@ def allowed_surplus(fleet: Fleet, observed: Observed) -> Counter[str]:
     surge = fleet.update.max_surge
     pools = {
         pool.name: max(
-            1, (pool.replicas * surge.number + 99) // 100 if surge.is_percentage else surge.number
+            1, (pool.count * surge.number + 99) // 100 if surge.is_percentage else surge.number
         )
         for pool in fleet.pools
     }
@@ -127,7 +127,7 @@ def allowed_missing(fleet: Fleet) -> int:
     if share is None or not share.is_percentage:
         return share.number if share else 0
     least = 1 if fleet.identity else 0
-    return sum(max(least, pool.replicas * share.number // 100) for pool in fleet.pools)
+    return sum(max(least, pool.count * share.number // 100) for pool in fleet.pools)
 
 
 def key_of(member: Member) -> str:

@@ -87,18 +87,18 @@ def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
     victims = {one.instance for step in edits for one in step.victims}
     left = len(running - victims)
-    needed = fleet.replicas
+    needed = fleet.count
     if len(fleet.pools) > 1 or any(step.reason is Reason.POOL_REMOVED for step in edits):
         # If one pool needs the room of another, one in twenty may be deleted early, besides a few that do not run.
         growing = _growing_pools(fleet, observed, adopted)
         lacking = sum(
             _is_lacking(fleet, one, now) for one in observed.owned if one.pool not in growing
         )
-        few = max(1, fleet.replicas // 20)
+        few = max(1, fleet.count // 20)
         needed = max(1, needed - min(lacking, few) - few)
     least = min(len(running - guard_cost.covered(observed, plan, victims)), needed)
-    if running & victims and fleet.replicas and left < least:
-        yield f"only {left} running VMs would be left; {fleet.replicas} are desired"
+    if running & victims and fleet.count and left < least:
+        yield f"only {left} running VMs would be left; {fleet.count} are desired"
 
 
 def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) -> set[str]:
@@ -107,7 +107,7 @@ def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) ->
     known = {pool.name for pool in fleet.pools}
     # VMs that get or lack a tag may belong to any pool.
     others = len(tagged) + sum(number for name, number in present.items() if name not in known)
-    return {pool.name for pool in fleet.pools if present[pool.name] + others < pool.replicas}
+    return {pool.name for pool in fleet.pools if present[pool.name] + others < pool.count}
 
 
 def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
@@ -134,14 +134,14 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     off = sum(_is_lacking(fleet, one, now) for one in members if one.name not in taken)
     allowed = disruption.allowed_missing(fleet)
     is_strict = fleet.update.max_unavailable is not None and not restarted
-    missing = allowed if is_strict else max(allowed, 1, fleet.replicas // 20)
+    missing = allowed if is_strict else max(allowed, 1, fleet.count // 20)
     wanted = guard_cost.wanted(fleet, observed, plan)
     # VMs that a cost limit blocks are missing already.
-    missing = max(min(1, missing), missing - (fleet.replicas - wanted))
-    lowest = 0 if allowed >= fleet.replicas else 1
+    missing = max(min(1, missing), missing - (fleet.count - wanted))
+    lowest = 0 if allowed >= fleet.count else 1
     least = min(len(running), wanted, max(lowest, wanted - off - missing))
     if left < least:
-        yield f"only {left} running VMs would be left after replacements; {fleet.replicas} are desired"
+        yield f"only {left} running VMs would be left after replacements; {fleet.count} are desired"
 
 
 def _is_lacking(fleet: Fleet, member: Member, now: datetime) -> bool:
@@ -150,7 +150,7 @@ def _is_lacking(fleet: Fleet, member: Member, now: datetime) -> bool:
         return True
     phase = classify(member.instance, now)
     if phase in {Phase.EVICTED, Phase.FAILED_CREATE}:
-        wanted = {pool.name for pool in fleet.pools if pool.replicas}
+        wanted = {pool.name for pool in fleet.pools if pool.count}
         return _counts(member.instance, now) or (member.pool or "") not in wanted
     return phase in {Phase.HUNG, Phase.STOPPED, Phase.FAILED, Phase.UNHEALTHY}
 
@@ -198,14 +198,14 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     replaced = disruption.replaced_names(plan)
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
-    if plan.creates and after > fleet.replicas + max(0, surge) + lost:
-        yield f"the fleet would have {after} VMs; the spec wants {fleet.replicas}"
+    if plan.creates and after > fleet.count + max(0, surge) + lost:
+        yield f"the fleet would have {after} VMs; the spec wants {fleet.count}"
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
     explicit -= guard_cost.covered(observed, plan, explicit)
     missing = disruption.allowed_missing(fleet) if replaced else 0
-    if explicit and left < fleet.replicas - missing:
-        yield f"the fleet would be left with {left} VMs; the spec wants {fleet.replicas}"
+    if explicit and left < fleet.count - missing:
+        yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
 
 
 def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
@@ -222,8 +222,8 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
             for member in observed.owned
         )
         after = staying + created[pool.name]
-        if created[pool.name] and after > pool.replicas + surge[pool.name]:
-            yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.replicas}"
+        if created[pool.name] and after > pool.count + surge[pool.name]:
+            yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.count}"
     unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
     for name in unknown:
         yield f"VMs would be created in pool {name}, which is not in the spec"

@@ -26,7 +26,7 @@ _CHANGING = frozenset({ProvisioningState.CREATING, ProvisioningState.DELETING})
 def check(proposal: Proposal) -> Iterator[str]:
     """One voter is replaced or restarted at a time, and a majority of admitted voters runs without those that are taken."""
     fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
-    if not fleet.admit_hook or not fleet.replicas:
+    if not fleet.admit_hook or not fleet.count:
         return
     restarted = {
         step.instance
@@ -40,7 +40,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     may_vote = voters | {
         member.name for member in running if member.instance.health is not Health.UNHEALTHY
     }
-    left, needed = len(voters - taken), fleet.replicas // 2 + 1
+    left, needed = len(voters - taken), fleet.count // 2 + 1
     if taken & may_vote and left < needed:
         yield f"only {left} admitted voters would be left; a majority is {needed}"
     records = disruption.read_records(observed)

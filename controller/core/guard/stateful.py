@@ -53,13 +53,13 @@ def _is_surplus(fleet: Fleet, member: Member) -> bool:
     tagged = member.instance.tags.get(_TAG, "").rpartition("/")[2]
     numbers = nics or list(parts.values())
     number = numbers[0] if numbers and tagged not in numbers else tagged
-    replicas = sum(pool.replicas for pool in fleet.pools if pool.name == (member.pool or ""))
+    replicas = sum(pool.count for pool in fleet.pools if pool.name == (member.pool or ""))
     return number.isdecimal() and int(number) > replicas
 
 
 def _slot(fleet: Fleet, observed: Observed, step: Create) -> Iterator[str]:
     pool, _, number = step.slot.rpartition("/")
-    replicas = sum(one.replicas for one in fleet.pools if one.name == pool == step.pool)
+    replicas = sum(one.count for one in fleet.pools if one.name == pool == step.pool)
     if not (number.isdecimal() and 1 <= int(number) <= replicas):
         yield f"{step.instance} would be created without a slot that the spec wants"
     if not step.attached:

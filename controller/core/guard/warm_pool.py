@@ -124,8 +124,8 @@ def _numbers(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
             yield f"the warm pool would have {warm} VMs, which is more than the spec wants"
         started = {member.name for member in members if requests.get(member.name) is Action.START}
         active = sum(member.name in started or _is_active(member, before) for member in members)
-        if started and active > pool.replicas:
-            yield f"{active} VMs would run after warm ones are started; {pool.replicas} are desired"
+        if started and active > pool.count:
+            yield f"{active} VMs would run after warm ones are started; {pool.count} are desired"
     limit = 600 if fleet.managed_image else 1000
     if created and len(observed.members) + len(plan.creates) > limit:
         yield "the warm pool would exceed Azure's limit for a scale set"

@@ -69,13 +69,13 @@ def surplus(context: PlanningContext) -> int:
     total = 0
     for pool in context.fleet.pools:
         members = context.members_of(pool, context.by_phase.live)
-        if len(members) <= pool.replicas:
+        if len(members) <= pool.count:
             continue
         # Evicted members take no place, but the scale-in of a pool to 0 deletes them, too.
-        if pool.replicas:
+        if pool.count:
             members = tuple(one for one in members if context.counts(one) or not one.owned)
         adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
-        total += max(0, min(adopted, len(members) - pool.replicas))
+        total += max(0, min(adopted, len(members) - pool.count))
     return total
 
 

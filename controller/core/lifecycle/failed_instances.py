@@ -160,7 +160,7 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
     if not held:
         return
     present = Counter(context.pools[one.name].name for one in active)
-    as_desired = {pool.name for pool in context.fleet.pools if present[pool.name] <= pool.replicas}
+    as_desired = {pool.name for pool in context.fleet.pools if present[pool.name] <= pool.count}
     for member in held:
         is_over = context.pools[member.name].name in as_desired or context.blockers.may_delete(
             member.name
@@ -183,7 +183,7 @@ def reason_of(context: PlanningContext, failed_member: Member) -> Reason:
 
 def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
     """Whether the spec wants no VM in the pool of a failed VM, so that its deletion is a scale-in."""
-    is_empty = context.pools[failed_member.name].replicas == 0
+    is_empty = context.pools[failed_member.name].count == 0
     may_delete = context.blockers.may_delete(failed_member.name)
     return is_empty and may_delete and _is_inferred(context, failed_member)
 

@@ -132,7 +132,7 @@ def _restart(draft: PlanDraft) -> DeletionBlocker | None:
 
 def _lacking(context: PlanningContext) -> Counter[str]:
     """Count the serving VMs that pools of the spec lack, by pool name."""
-    desired = Counter({pool.name: pool.replicas for pool in context.fleet.pools})
+    desired = Counter({pool.name: pool.count for pool in context.fleet.pools})
     return desired - Counter(
         context.pools[member.name].name
         for member in context.by_phase.active

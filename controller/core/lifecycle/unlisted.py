@@ -94,7 +94,7 @@ def names_after_search(
 
 
 def _may_create(fleet: Fleet, observed: Observed) -> bool:
-    return with_counts(fleet, observed).replicas > 0 or any(pool.autoscale for pool in fleet.pools)
+    return with_counts(fleet, observed).count > 0 or any(pool.autoscale for pool in fleet.pools)
 
 
 def _fleet_names(fleet: Fleet, observed: Observed, found: Sequence[OrphanedResource]) -> list[str]:

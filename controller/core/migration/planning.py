@@ -105,7 +105,7 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
         if acts and read_kept(context.observed):
             draft.records[MIGRATION] = with_kept(context.observed, 0)
         return
-    existing = min(fleet.replicas, count_members(fleet, context.observed).total())
+    existing = min(fleet.count, count_members(fleet, context.observed).total())
     state = read_state(fleet, fleet.migration, context.observed, existing)
     new = _serving(context, draft)
     work = _decide(context, state, new) if acts else _Work({})
@@ -163,7 +163,7 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
         present = sum(context.health[one.name] is Answer.YES for one in context.by_phase.active)
         return _back(state, marked, present)
     stop = state.obstacle or suspension.block(state.fleet, Process.DELETE, state.now)
-    if not (stop or state.fleet.replicas) and any(map(is_on, state.vms)):
+    if not (stop or state.fleet.count) and any(map(is_on, state.vms)):
         stop = _NO_REPLICAS
     if stop or direction is Direction.PAUSED:
         undone = {one.vm.name: one.restore() if is_on(one.vm) else one.stay_off() for one in marked}
@@ -314,7 +314,7 @@ def _next_record(state: State, record: Record, work: _Work, existing: int) -> Re
 def _progress(
     state: State, new: int, existing: int, waits: Sequence[Blocked], *, is_moving: bool
 ) -> MigrationProgress:
-    record, migration, replicas = state.record, state.migration, state.fleet.replicas
+    record, migration, replicas = state.record, state.migration, state.fleet.count
     name = _state_name(state, existing)
     words = f"{new} of {replicas} new VMs serve"
     if record is not None:

@@ -29,7 +29,7 @@ def whole(fleet: Fleet) -> Fleet:
     migration = fleet.migration
     if migration is None or migration.spec_update is None:
         return fleet
-    pools = (replace(one, replicas=one.replicas + one.withheld, withheld=0) for one in fleet.pools)
+    pools = (replace(one, replicas=one.count + one.withheld, withheld=0) for one in fleet.pools)
     return replace(
         fleet,
         pools=tuple(pools),
@@ -42,15 +42,15 @@ def with_share(
     fleet: Fleet, migration: Migration, observed: Observed, existing: Mapping[str, int]
 ) -> Fleet:
     """Return a whole fleet with the replicas that it has for now. ``existing`` are its VMs by pool name."""
-    kept = {one.name: min(one.replicas, existing[one.name]) for one in fleet.pools}
+    kept = {one.name: min(one.count, existing[one.name]) for one in fleet.pools}
     total = _total(
         read_state(fleet, migration, observed, sum(kept.values())), observed, sum(kept.values())
     )
-    if total >= fleet.replicas:
+    if total >= fleet.count:
         return fleet
     counts = _divided(fleet, kept, total)
     pools = (
-        replace(one, replicas=counts[one.name], withheld=one.replicas - counts[one.name])
+        replace(one, replicas=counts[one.name], withheld=one.count - counts[one.name])
         for one in fleet.pools
     )
     # The migration uses the VMs that may be missing, so rollouts must not use them as well.
@@ -94,7 +94,7 @@ def _divided(fleet: Fleet, existing: Mapping[str, int], total: int) -> dict[str,
     """Grow the pool with the smallest part of its replicas, or shrink that with the largest."""
     counts, replicas = (
         dict(existing),
-        {one.name: one.replicas for one in fleet.pools if one.replicas},
+        {one.name: one.count for one in fleet.pools if one.replicas},
     )
     difference = total - sum(counts.values())
     for _ in range(abs(difference)):

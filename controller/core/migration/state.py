@@ -91,22 +91,22 @@ class State:
     def old_needed(self, new: int) -> int:
         """Return how many old VMs are needed beside this many new ones."""
         old, span = self._scale()
-        lacking = max(0, self.fleet.replicas - new)
+        lacking = max(0, self.fleet.count - new)
         return min(old, -(-old * lacking // max(1, span)))
 
     def new_needed(self, on: int) -> int:
         """Return how many new VMs are needed beside this many old ones."""
         old, span = self._scale()
-        return self.fleet.replicas - span * min(max(0, on), old) // max(1, old)
+        return self.fleet.count - span * min(max(0, on), old) // max(1, old)
 
     def _scale(self) -> tuple[int, int]:
         record = self.record or Record("", 0, 0, 0)
-        return record.old, max(0, self.fleet.replicas - own_vms(self.fleet, record))
+        return record.old, max(0, self.fleet.count - own_vms(self.fleet, record))
 
 
 def own_vms(fleet: Fleet, record: Record) -> int:
     """Return the number of VMs that replace no old one, which the way back keeps."""
-    return record.new if record.worth is None else max(record.new, fleet.replicas - record.worth)
+    return record.new if record.worth is None else max(record.new, fleet.count - record.worth)
 
 
 def is_on(vm: OldVm) -> bool:
@@ -161,7 +161,7 @@ def read_state(fleet: Fleet, migration: Migration, observed: Observed, existing:
 
 def size_before(fleet: Fleet, observed: Observed, existing: int) -> int:
     """Return the number of VMs that a fleet keeps until its migration begins. Those that it has lost meanwhile count."""
-    return max(existing, min(fleet.replicas, read_kept(observed)))
+    return max(existing, min(fleet.count, read_kept(observed)))
 
 
 def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
@@ -169,7 +169,7 @@ def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
     is_untouched = record.on == record.old and not record.marks
     is_open = record.worth == 0 and is_untouched and migration.direction is not Direction.BACK
     if record.worth is None or is_open:
-        return replace(record, worth=max(0, fleet.replicas - record.new))
+        return replace(record, worth=max(0, fleet.count - record.new))
     return record
 
 
@@ -265,5 +265,5 @@ def closed_window(state: State) -> Blocked | None:
 def budget_of(fleet: Fleet) -> tuple[int, int]:
     """Return how many VMs old and new together may have in addition, and how many may be missing. Percentages are of all pools."""
     given = fleet.update.max_unavailable
-    missing = given.rounded_down(fleet.replicas) if given else 0
-    return max(fleet.update.max_surge.rounded_up(fleet.replicas), 0 if missing else 1), missing
+    missing = given.rounded_down(fleet.count) if given else 0
+    return max(fleet.update.max_surge.rounded_up(fleet.count), 0 if missing else 1), missing

@@ -70,7 +70,7 @@ class _Assignment:
     ) -> None:
         self.pools = dict(tagged)
         self._fleet = fleet
-        self._lacking = {pool.name: pool.replicas for pool in fleet.pools}
+        self._lacking = {pool.name: pool.count for pool in fleet.pools}
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
         for member in members:

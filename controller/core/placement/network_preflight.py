@@ -60,7 +60,7 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
         return None
     fleet = with_counts(fleet, observed)
     active = count_active(fleet, observed, now)
-    needs = [needs_of(pool) for pool in fleet.pools if active[pool.name] < pool.replicas]
+    needs = [needs_of(pool) for pool in fleet.pools if active[pool.name] < pool.count]
     # The VM of a slot is deleted before its successor is created.
     if fleet.identity and (read_records(observed) or nat_ports.may_surge(fleet, observed)):
         needs = [needs_of(pool) for pool in fleet.pools]
@@ -78,7 +78,7 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
 def _may_create(fleet: Fleet, observed: Observed, pool: Pool, active: int) -> bool:
     """Whether a pool may get a VM: a missing one, a substitute, or one for its warm pool."""
     is_warm = pool.autoscale is not None and pool.autoscale.warm_members > 0
-    return active < pool.replicas or is_warm or nat_ports.may_surge(fleet, observed)
+    return active < pool.count or is_warm or nat_ports.may_surge(fleet, observed)
 
 
 def usable_spares(pool: Pool, facts: NetworkFacts) -> list[str]:
@@ -146,7 +146,7 @@ def creation_blocker(context: PlanningContext, pool: Pool) -> Blocked | None:
 
 def blocks_all_pools(context: PlanningContext) -> bool:
     """Whether the network allows no new VM in any pool."""
-    wanted = [pool for pool in context.fleet.pools if pool.replicas]
+    wanted = [pool for pool in context.fleet.pools if pool.count]
     return bool(wanted) and all(creation_blocker(context, pool) for pool in wanted)
 
 

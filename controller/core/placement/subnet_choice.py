@@ -116,7 +116,7 @@ def choose(context: PlanningContext, draft: PlanDraft) -> None:
         present = len(context.members_of(pool, context.by_phase.active))
         planned = sum(one.pool == pool.name for one in creates.values())
         if not pool.subnets[1:]:
-            addresses.add_vms(pool, max(0, pool.replicas - present - planned))
+            addresses.add_vms(pool, max(0, pool.count - present - planned))
     for index, pool in pools.items():
         if not (spares := usable_spares(pool, facts)):
             continue

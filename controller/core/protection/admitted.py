@@ -81,7 +81,7 @@ def lacks_majority(context: PlanningContext) -> bool:
     """Whether the hook confirms no majority. Then it is down, or the group is, and that is no fault of a new VM."""
     if not context.fleet.admit_hook:
         return False
-    return 2 * sum(counts(context, one) for one in context.by_phase.live) <= context.fleet.replicas
+    return 2 * sum(counts(context, one) for one in context.by_phase.live) <= context.fleet.count
 
 
 def new_tag_value(context: PlanningContext) -> str:

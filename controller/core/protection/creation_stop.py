@@ -40,7 +40,7 @@ def is_overshot(context: PlanningContext) -> bool:
     They resume when there are fewer by ``overshoot_thaw``.
     """
     guards = context.fleet.limits
-    bound = max(guards.overshoot, context.fleet.replicas)
+    bound = max(guards.overshoot, context.fleet.count)
     bound -= guards.overshoot_thaw if context.memory.overshoot_frozen else 0
     return _failed_creations(context) > bound
 

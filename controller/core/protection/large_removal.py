@@ -106,7 +106,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     removed = before - outside - max(protected, desired_vms(fleet))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
-        removed -= min(max(0, members - fleet.replicas), _count_replaced(observed, now))
+        removed -= min(max(0, members - fleet.count), _count_replaced(observed, now))
     return Removal(groups, before, max(0, removed))
 
 

@@ -123,10 +123,10 @@ def count_serving(
     serving = {one.name: context.serving[one.name] for one in members}
     if not (context.fleet.quorum or context.fleet.identity):
         serving |= dict.fromkeys(context.unreached & serving.keys(), Answer.NO)
-    desired: dict[str | None, int] = {pool.name: pool.replicas for pool in context.fleet.pools}
-    desired[None] = context.fleet.replicas
+    desired: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
+    desired[None] = context.fleet.count
     if missing:
-        desired[None] = max(1, context.fleet.replicas - missing)
+        desired[None] = max(1, context.fleet.count - missing)
     pools = {name: pool.name for name, pool in context.pools.items()}
     unseen = frozenset(
         one.name

@@ -73,7 +73,7 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
     changing = (*by_phase.creating, *by_phase.deleting, *by_phase.stuck_deleting)
     group = VotingGroup(
         serving=context.serving,
-        desired=context.fleet.replicas,
+        desired=context.fleet.count,
         healthy=sum(context.serving[member.name] is Answer.YES for member in voters),
         left=len(voters),
         changing=changing[0].name if changing else "",
@@ -81,7 +81,7 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
     )
     if not context.fleet.admit_hook:
         return replace(group, drained=_drained(context, voters))
-    if not context.fleet.replicas:
+    if not context.fleet.count:
         # The last voters cannot be a majority of those that the database knows, and the spec wants none.
         return replace(group, serving=dict.fromkeys(context.serving, Answer.NO))
     joining = (one.name for one in voters if admitted.is_joining(context, one))

@@ -84,7 +84,7 @@ def _is_stopping(context: PlanningContext) -> bool:
 
 def _is_rolling(context: PlanningContext) -> bool:
     is_in_step = any(
-        pool.replicas and steps.present_step(context.fleet, progress)
+        pool.count and steps.present_step(context.fleet, progress)
         for pool, progress in advance.running(context)
     )
     return is_in_step or bool(advance.all_outdated(context))

@@ -212,7 +212,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         len(members.outdated(context, pool, progress)),
         len(context.fleet.update.steps) + 1,
     )
-    is_rollback, is_empty = progress.state is State.ROLLED_BACK, not (pool.replicas or outdated)
+    is_rollback, is_empty = progress.state is State.ROLLED_BACK, not (pool.count or outdated)
     state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
     shown = WAITING if progress.waits and not is_empty else word(state)
     cause = "Failed" if is_rollback and not progress.is_undone else ""
@@ -226,7 +226,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
             for one in members.updated(context, pool, progress)
         ),
         outdated=outdated,
-        desired=pool.replicas,
+        desired=pool.count,
         idle=state is State.IDLE,
         proving=state is State.ROLLING and not outdated,
         failed=progress.failed,

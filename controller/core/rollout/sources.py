@@ -94,7 +94,7 @@ def _has_too_many(context: PlanningContext, pool: Pool, progress: Progress) -> b
     if progress.step >= len(context.fleet.update.steps):
         return False
     new = len(members.updated(context, pool, progress))
-    return new > steps.allowed(context.fleet, pool, progress) or new >= pool.replicas
+    return new > steps.allowed(context.fleet, pool, progress) or new >= pool.count
 
 
 def _allowed(

@@ -74,9 +74,9 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
     """Return how many VMs may have the new template in the present step."""
     step = present_step(fleet, progress)
     if step is None:
-        return pool.replicas
+        return pool.count
     # An empty pool proves nothing, so at least one VM is needed.
-    return max(1, min(pool.replicas, step.members.rounded_up(pool.replicas)))
+    return max(1, min(pool.count, step.members.rounded_up(pool.replicas)))
 
 
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
@@ -94,11 +94,11 @@ def _reachable(context: PlanningContext, pool: Pool) -> int:
         present = len(members.active(facts, pool)) + len(
             facts.members_of(pool, facts.by_phase.deleting)
         )
-        if present >= pool.replicas:
-            return pool.replicas
+        if present >= pool.count:
+            return pool.count
         changes = scaling.scale(facts, facts.by_phase.active)
         blocked = (one for change in changes if change.pool is pool for one in change.blocked)
-        return max(present, pool.replicas - sum(one.reason in _NO_ROOM for one in blocked))
+        return max(present, pool.count - sum(one.reason in _NO_ROOM for one in blocked))
 
     return context.cached((_reachable, pool.name), count)
 
@@ -170,7 +170,7 @@ def is_held(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
 
 def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Start the next step if the VMs of the present one have served long enough, and end the rollout after the last."""
-    if not pool.replicas:
+    if not pool.count:
         return replace(progress, serving_since=None)
     new = [
         one for one in members.updated(context, pool, progress) if members.is_healthy(context, one)
@@ -261,7 +261,7 @@ def _has_unhealthy(context: PlanningContext, pool: Pool, progress: Progress) -> 
 
 def next_step(fleet: Fleet, pool: Pool, progress: Progress) -> Progress:
     """End the present step. The step for the remaining VMs is left out if none remain."""
-    was_all = allowed(fleet, pool, progress) >= pool.replicas
+    was_all = allowed(fleet, pool, progress) >= pool.count
     following = progress.step + 1
     following += was_all and following == len(fleet.update.steps)
     return replace(progress, step=following, serving_since=None, steps=_digest(fleet))

@@ -41,7 +41,7 @@ def find(context: PlanningContext) -> Mapping[str, Member]:
     others = [one for one in counted.values() if one.name not in pairs]
     allowed = allowance(context, others)
     for pool in context.fleet.pools:
-        room, refused = pool.replicas - len(context.members_of(pool, others)), {}
+        room, refused = pool.count - len(context.members_of(pool, others)), {}
         for one in context.members_of(pool, map(counted.__getitem__, pairs)):
             kind = pool, one.instance.size, one.instance.priority
             # If it was allowed, it stays also with a size that a person has given it.
@@ -114,7 +114,7 @@ def _undecided(
     others = [one for one in active if one.name not in apart]
     allowed = allowance(context, others)
     for pool in context.fleet.pools:
-        room = pool.replicas - len(context.members_of(pool, others))
+        room = pool.count - len(context.members_of(pool, others))
         for one in context.members_of(pool, (one for one in active if one.name in leaving)):
             after = allowed.after(pool, one.instance.size, one.instance.priority)
             unknown = after.terms.excess(after.allowed)

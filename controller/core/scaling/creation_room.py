@@ -43,7 +43,7 @@ def missing_by_pool(fleet: Fleet, observed: Observed, deleted: Collection[str]) 
         and classify(member.instance, observed.observed_at) is not Phase.DELETING
         and not is_surely_off(member.instance, observed.observed_at)
     )
-    return {pool.name: pool.replicas - present[pool.name] for pool in fleet.pools}
+    return {pool.name: pool.count - present[pool.name] for pool in fleet.pools}
 
 
 def split_creations(steps: Sequence[Create], missing: Mapping[str, int]) -> CreationBatch:

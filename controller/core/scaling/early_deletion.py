@@ -64,16 +64,16 @@ def missing_early(context: PlanningContext, active: Sequence[Member]) -> int:
     # VMs that stay off do not serve either, and nothing replaces them. Those of a pool that still lacks VMs do not
     # count: if the new VMs do not work, the old ones must stay. Nor do those that are too many anyway.
     off = sum(
-        max(0, pool.replicas - working[pool.name])
+        max(0, pool.count - working[pool.name])
         for pool in context.fleet.pools
-        if present[pool.name] >= pool.replicas
+        if present[pool.name] >= pool.count
     )
-    few = max(1, context.fleet.replicas // ONE_IN)
+    few = max(1, context.fleet.count // ONE_IN)
     # If many are off, these may be the new ones, with a template that does not work. Then the old ones must stay, too. And
     # if others serve in place of those that are off, the fleet lacks none yet.
     every = (*active, *context.by_phase.outside)
     serving = sum(context.serving[one.name] is not Answer.NO for one in every)
-    return min(off, few, max(0, context.fleet.replicas - serving)) + few
+    return min(off, few, max(0, context.fleet.count - serving)) + few
 
 
 def spared(
@@ -85,7 +85,7 @@ def spared(
         context.serving[one.name] for one in every if not depends_on_unknown_power(one.instance)
     ]
     sure, running = answers.count(Answer.YES), len(answers) - answers.count(Answer.NO)
-    least = max(1, context.fleet.replicas - missing_early(context, active))
+    least = max(1, context.fleet.count - missing_early(context, active))
     found: list[Member] = []
     for member in group:
         is_sure = context.serving[member.name] is Answer.YES

@@ -45,7 +45,7 @@ class OnlyIdle:
             return None
         # Where no other VM could go instead, a busy one is closed at once: it might get one job after the other.
         is_named = warm_pool.is_named(context.fleet, member)
-        is_certain = is_named or not context.pools[member.name].replicas
+        is_certain = is_named or not context.pools[member.name].count
         if is_certain and _current(context, member):
             return None
         return _objection(context, member, None)

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 def is_switched_off(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool with ``how: Deallocate`` has the count 0 but is not empty: it keeps VMs, or a schedule limits it."""
-    if pool.replicas or not (pool.autoscale and context.fleet.scale_in.deallocates):
+    if pool.count or not (pool.autoscale and context.fleet.scale_in.deallocates):
         return False
     members = (*context.observed.owned, *context.observed.warm)
     return pool.autoscale.min_replicas > 0 or any((one.pool or "") == pool.name for one in members)

@@ -36,7 +36,7 @@ class LastProven:
 def guards(context: PlanningContext) -> list[LastProven]:
     """Return the rule of each pool with a rollout in its steps, unless the spec names the VMs to delete."""
     sources = (
-        context.decisions.sources.get(pool.name) for pool in context.fleet.pools if pool.replicas
+        context.decisions.sources.get(pool.name) for pool in context.fleet.pools if pool.count
     )
     return [
         LastProven(one.proven)

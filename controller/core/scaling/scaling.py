@@ -185,7 +185,7 @@ def makes_room(
     # Other pools only decide where VMs are created, not whether.
     present = _present(context, others)
     current = _new_round(context, others, present, (), {})
-    growing = [pool for pool in context.fleet.pools if present[pool.name].total() < pool.replicas]
+    growing = [pool for pool in context.fleet.pools if present[pool.name].total() < pool.count]
     # Placing the first VM is usually enough. If it has no room, one of the other priority may.
     attempts = (replace(current, room=min(1, current.room)), current)
     return any(_created([_change(attempt, pool)]) for attempt in attempts for pool in growing)
@@ -245,7 +245,7 @@ def _plan(
     pools = context.fleet.pools
     after = _present(context, active)
     guards: tuple[DeletionGuard, ...] = ()
-    if any(after[pool.name].total() > pool.replicas for pool in pools):
+    if any(after[pool.name].total() > pool.count for pool in pools):
         guards = (*deletion_guards.for_scale_in(context, active, missing), *more_guards)
     ranks: dict[str, VictimRank] = {}
     scale_ins: dict[str, _ScaleIn] = {}
@@ -286,7 +286,7 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
 
 def _change(current: _Round, pool: Pool) -> PoolChange:
     members = current.context.members_of(pool, current.active)
-    missing = pool.replicas - len(members)
+    missing = pool.count - len(members)
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
     present = current.context.domains(members)
@@ -332,7 +332,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         topology=context.topology,
         layout=layout,
         members=context.members_of(pool, current.active),
-        mix=spot_mix.targets(pool.spot, pool.replicas),
+        mix=spot_mix.targets(pool.spot, pool.count),
         now=context.now,
         unanswered=_requested_before(context),
         ranks=current.ranks,
@@ -479,7 +479,7 @@ def _domain_room(current: _Round) -> dict[str, int]:
     where = context.fleet.placement
     caps = [where.max_per_domain] if where.max_per_domain is not None else []
     if where.max_percent_per_domain is not None:
-        caps.append(-(-context.fleet.replicas * where.max_percent_per_domain // 100))
+        caps.append(-(-context.fleet.count * where.max_percent_per_domain // 100))
     if not caps:
         return {}
     # Unlike for the spread, VMs that wait for others to serve count until they are deleted.

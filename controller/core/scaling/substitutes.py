@@ -63,7 +63,7 @@ def _kept(
         or one.instance.tags.get(SUBSTITUTE_FOR) in wanted
         or one.name in later
     ]
-    if not 0 < len(members) - pool.replicas <= len(substitutes):
+    if not 0 < len(members) - pool.count <= len(substitutes):
         return
     words = f"the surplus VM is {substitutes[0]}, a substitute; to delete this one instead, name it in scaleIn.remove"
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)

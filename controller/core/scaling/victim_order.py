@@ -164,7 +164,7 @@ def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
     if spot is None:
         return {}
     regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
-    above_base = len(regular) - min(spot.base_regular, selection.pool.replicas)
+    above_base = len(regular) - min(spot.base_regular, selection.pool.count)
     exempt = sum(preference_of(selection, one).tier < Tier.OUTSIDE for one in regular)
     return {Priority.REGULAR: max(0, above_base, exempt)}
 

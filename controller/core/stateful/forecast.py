@@ -22,7 +22,7 @@ def carried_out(
     """Return the resources of each slot as ready and free. Those that were not read are taken from their VMs."""
     if fleet.identity is None:
         return {}
-    wanted = (Slot(pool.name, n + 1) for pool in fleet.pools for n in range(pool.replicas))
+    wanted = (Slot(pool.name, n + 1) for pool in fleet.pools for n in range(pool.count))
     found: dict[str, dict[str, SlotResource]] = {one.key: {} for one in wanted}
     for member in observed.owned:
         slot = slot_of(fleet.ref, member.instance)

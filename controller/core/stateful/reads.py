@@ -22,7 +22,7 @@ def vacant_slots(fleet: Fleet, observed: Observed) -> list[Slot]:
     if fleet.identity is None or fleet.absent:
         return []
     taken = {slot_of(fleet.ref, one.instance) for one in observed.members}
-    wanted = (Slot(pool.name, n + 1) for pool in fleet.pools for n in range(pool.replicas))
+    wanted = (Slot(pool.name, n + 1) for pool in fleet.pools for n in range(pool.count))
     return [one for one in wanted if one not in taken]
 
 

@@ -55,7 +55,7 @@ def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Membe
         guards.append(voting_group(context, (*active, *context.by_phase.outside)))
     for pool in context.fleet.pools:
         members = context.members_of(pool, active)
-        left = len(members) - pool.replicas
+        left = len(members) - pool.count
         victims: list[Victim] = []
         for slot, member in _above_replicas(context, pool, members):
             if len(victims) >= left:
@@ -66,7 +66,7 @@ def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Membe
                 draft.blocked.append(Blocked(found.reason, found.detail, member.name, found.until))
                 continue
             guards = [one.without(member) for one in guards]
-            why = f"slot {slot.key} is not needed for {pool.replicas} replicas; its disks and NICs are kept"
+            why = f"slot {slot.key} is not needed for {pool.count} replicas; its disks and NICs are kept"
             victims.append(Victim(member.name, why))
             draft.deleted.append(member)
         if victims:
@@ -78,7 +78,7 @@ def _above_replicas(
     context: PlanningContext, pool: Pool, members: Sequence[Member]
 ) -> list[tuple[Slot, Member]]:
     slots = ((slot_of(context.fleet.ref, one.instance), one) for one in members)
-    above = [(slot, one) for slot, one in slots if slot and slot.number > pool.replicas]
+    above = [(slot, one) for slot, one in slots if slot and slot.number > pool.count]
     return sorted(above, key=lambda one: one[0], reverse=True)
 
 
@@ -92,7 +92,7 @@ def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def _of_unmanaged(context: PlanningContext) -> Iterator[Blocked]:
-    replicas = {pool.name: pool.replicas for pool in context.fleet.pools}
+    replicas = {pool.name: pool.count for pool in context.fleet.pools}
     for member in context.by_phase.unmanaged:
         slot = slot_of(context.fleet.ref, member.instance)
         if slot and slot.number <= replicas.get(slot.pool, 0):

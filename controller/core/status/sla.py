@@ -46,7 +46,7 @@ def compute_sla(fleet: Fleet, observed: Observed, running: Running) -> Sla:
         return Sla(None, words, loss)
     for pool in fleet.pools:
         members = [one for one in present if running.pools.get(one.name) is pool]
-        if pool.replicas and (why := _lacks_sla(pool, members, topology)):
+        if pool.count and (why := _lacks_sla(pool, members, topology)):
             where = f"pool {pool.name}: " if len(fleet.pools) > 1 else ""
             return Sla(None, f"no SLA: {where}{why}", loss)
     if not present:

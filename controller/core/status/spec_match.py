@@ -234,14 +234,14 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
 
 def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> Iterator[Mismatch]:
     by_pool = running.by_pool
-    short = [pool for pool in fleet.pools if by_pool[pool.name] < pool.replicas]
+    short = [pool for pool in fleet.pools if by_pool[pool.name] < pool.count]
     if (plan.desired and short) or plan.observed != plan.desired:
         lasting = fleet.suspended or _needs_only_persons(observed, running, plan)
         lasting = lasting or not will_change(plan)
         words = ["the fleet is suspended"] if fleet.suspended else []
         if short and len(fleet.pools) > 1:
             # The fleet's numbers can be right while one pool has too many VMs and another too few.
-            pools = [f"pool {one.name}: {by_pool[one.name]} of {one.replicas}" for one in short]
+            pools = [f"pool {one.name}: {by_pool[one.name]} of {one.count}" for one in short]
             words.append(some(pools))
         words += [] if fleet.suspended else _rollouts(plan)
         yield Mismatch(NOT_AS_DESIRED, "; ".join(words), lasting)

@@ -207,9 +207,7 @@ def _missing(fleet: Fleet, running: Running, plan: Plan, now: datetime) -> int:
         pool.name: budget_of(fleet, pool).missing if pool.name in replacing else 0
         for pool in fleet.pools
     }
-    return sum(
-        max(0, pool.replicas - allowed[pool.name] - by_pool[pool.name]) for pool in fleet.pools
-    )
+    return sum(max(0, pool.count - allowed[pool.name] - by_pool[pool.name]) for pool in fleet.pools)
 
 
 def _ready(fleet: Fleet, plan: Plan, running: Running, mismatches: Sequence[Mismatch]) -> Condition:

@@ -34,7 +34,7 @@ _NEXT_START = timedelta(hours=1)
 def wanted(pool: Pool) -> int:
     """Return how many warm VMs a pool should have. Beyond ``maxReplicas`` none could ever be started."""
     rules = pool.autoscale
-    return max(0, min(rules.warm_members, rules.max_replicas - pool.replicas)) if rules else 0
+    return max(0, min(rules.warm_members, rules.max_replicas - pool.count)) if rules else 0
 
 
 def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str | None:
@@ -99,7 +99,7 @@ def is_rolling(context: PlanningContext, pool: Pool) -> bool:
 def _is_empty(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
     source = context.decisions.sources.get(pool.name)
-    if pool.replicas or source is None or source.allowed is not None:
+    if pool.count or source is None or source.allowed is not None:
         return False
     warm = (one for one in context.observed.warm if (one.pool or "") == pool.name)
     return not any(is_kept(context, one) for one in warm)

@@ -160,7 +160,7 @@ def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
         or by_phase.deleting
         or context.decisions.replacing
     )
-    if is_changing or is_busy or not context.observed.exists or len(members) != pool.replicas:
+    if is_changing or is_busy or not context.observed.exists or len(members) != pool.count:
         return False
     if limits.is_meltdown(context.fleet, by_phase) or fitness.is_rolling(context, pool):
         return False

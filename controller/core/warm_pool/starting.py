@@ -96,7 +96,7 @@ def _in_place_of_new(
 ) -> Iterator[Member]:
     """Yield VMs that exceed ``maxSkew``, if new ones would be created in their domains as well, or cannot be created."""
     present = context.members_of(pool, active)
-    if len(present) >= pool.replicas:
+    if len(present) >= pool.count:
         return
     change = next(one for one in scaling.scale(context, active) if one.pool.name == pool.name)
     planned = Counter(one.cell.domain for one in (change.placed.choices if change.placed else ()))
@@ -172,7 +172,7 @@ def _chosen(
     context = warm_draft.context
     domains = context.domains(present)
     priorities = Counter(one.instance.priority for one in present)
-    targets = spot_mix.targets(pool.spot, pool.replicas)
+    targets = spot_mix.targets(pool.spot, pool.count)
 
     def rank(one: Member) -> tuple[bool, bool, float, str]:
         priority, share = (
@@ -186,7 +186,7 @@ def _chosen(
             one.name,
         )
 
-    for _ in range(pool.replicas - len(present)):
+    for _ in range(pool.count - len(present)):
         if not available:
             return
         fitting = (
@@ -227,7 +227,7 @@ def _fits(context: PlanningContext, domains: Counter[str], member: Member) -> bo
 def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Member) -> bool:
     where, name = context.fleet.placement, context.topology.domain_of(member)
     percent = where.max_percent_per_domain
-    caps = (where.max_per_domain, percent and -(-context.fleet.replicas * percent // 100))
+    caps = (where.max_per_domain, percent and -(-context.fleet.count * percent // 100))
     other_pools = sum(
         context.topology.domain_of(one) == name and (one.pool or "") != (member.pool or "")
         for one in (context.by_phase.active if any(caps) else ())

@@ -56,9 +56,7 @@ def find_lost(context: PlanningContext) -> frozenset[str]:
             )
     named = {name.lower() for name in context.fleet.scale_in.remove}
     return frozenset(
-        one.name
-        for one in found
-        if context.pools[one.name].replicas and one.name.lower() not in named
+        one.name for one in found if context.pools[one.name].count and one.name.lower() not in named
     )
 
 

@@ -39,7 +39,7 @@ def without_suspect_zone(context: PlanningContext) -> PlanningContext:
     kept = {
         member.name: blocker
         for member in context.by_phase.active
-        if member.instance.zone == suspect and context.pools[member.name].replicas
+        if member.instance.zone == suspect and context.pools[member.name].count
         if member.name.lower() not in named
     }
     eligible = tuple(zone for zone in topology.eligible if zone != suspect)

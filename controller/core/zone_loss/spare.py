@@ -31,7 +31,7 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     for pool in () if context.fleet.absent else context.fleet.pools:
         if not pool.spare_in_force:
             continue
-        name, needed = f"pool {pool.name}: " * bool(pool.name), pool.replicas - pool.spare
+        name, needed = f"pool {pool.name}: " * bool(pool.name), pool.count - pool.spare
         yield (
             f"{name}spare: Zone adds {counted(pool.spare, 'VM')} to {counted(needed, 'replica')} "
             f"({round(100 * pool.spare / needed)} % more)"

@@ -111,5 +111,5 @@ def seconds_to_next_change(decisions: Mapping[str, Decision], now: datetime, lon
 def _with_replicas(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     """Remember the ``replicas`` of the spec, until ``evenkeel-replicas`` has a count for a pool that got ``autoscale``."""
     known = {} if counts.stored_text(observed) else dict(memory.scaling.replicas)
-    known |= {pool.name: pool.replicas for pool in fleet.pools if pool.autoscale is None}
+    known |= {pool.name: pool.count for pool in fleet.pools if pool.autoscale is None}
     return replace(memory, scaling=replace(memory.scaling, replicas=tuple(known.items())))

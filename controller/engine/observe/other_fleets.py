@@ -147,7 +147,7 @@ class OtherFleets:
         now, key = self.clock.now, fleet.ref.id.lower()
         observed = await self._observation(fleet, gate)
         if observed is None:
-            return Removal(groups, fleet.replicas, 0)
+            return Removal(groups, fleet.count, 0)
         counted = self._counted.get(key)
         if counted is None or not counted.is_valid(fleet, observed, now):
             removal = removal_of(fleet, observed, frozenset(), now)

@@ -73,12 +73,12 @@ def pool_scalings(
     counts, at, found = read_counts(fleet, observed), observed.observed_at, []
     checked = forecast if forecast and forecast.spec_digest == fleet.spec_digest else None
     for pool in (one for one in fleet.pools if one.name in counts):
-        rules = pool.autoscale or Autoscale.fixed(as_written(pool).replicas)
+        rules = pool.autoscale or Autoscale.fixed(as_written(pool).count)
         state = counts[pool.name].state
         coming = occurrences(rules.schedules, at, state.startup.lead)
         decision = decisions.get(pool.name)
         found.append(
-            PoolScaling(pool.name, pool.replicas, rules, state, decision, at, coming, checked)
+            PoolScaling(pool.name, pool.count, rules, state, decision, at, coming, checked)
         )
     return found
 
