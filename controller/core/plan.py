@@ -43,8 +43,8 @@ from controller.core.lifecycle import (
 )
 from controller.core.migration import planning as migration
 from controller.core.placement import subnet_choice
-from controller.core.plan_assembly import needed_approval
 from controller.core.protection import admission, takeover
+from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
 from controller.core.scaling import above_limit, idle_workers, scaling
@@ -117,7 +117,8 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
             context = context.with_decisions(draft.decisions)
     # It refers to the draft. The cycle would keep the observation, and the daemon rarely searches for cycles.
     draft.warm_pool = None
-    finished = with_companions(context, plan_assembly.finish(context, draft))
+    approval = None if obstacle else needed_approval(context)
+    finished = with_companions(context, plan_assembly.finish(context, draft, approval))
     return replace(
         finished, hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps)
     )
@@ -169,26 +170,25 @@ def _scale_pools(context: PlanningContext, draft: PlanDraft) -> None:
 
 def _continue_disruptions(context: PlanningContext, draft: PlanDraft) -> None:
     outcomes = Outcomes(context, draft)
-    replacement.advance_work(outcomes, draft.active, partial(needed_approval, context))
+    replacement.advance_work(outcomes, draft.active)
 
 
 def _empty_removed_pools(context: PlanningContext, draft: PlanDraft) -> None:
     for_quarantine = pool_changes.remove_members(
         context,
         draft,
-        approval=needed_approval(context, draft),
         early=partial(scaling.removed_early, context, draft.active),
     )
     scale_in_drain.drain_for_quarantine(Outcomes(context, draft), for_quarantine)
 
 
 def _drain_before_deletion(context: PlanningContext, draft: PlanDraft) -> None:
-    scale_in_drain.drain_first(Outcomes(context, draft), needed_approval(context, draft))
+    scale_in_drain.drain_first(Outcomes(context, draft))
 
 
-def _refill_warm_pools(context: PlanningContext, draft: PlanDraft) -> None:
+def _refill_warm_pools(_context: PlanningContext, draft: PlanDraft) -> None:
     if draft.warm_pool:
-        warm_pools.finish(draft.warm_pool, needed_approval(context, draft))
+        warm_pools.finish(draft.warm_pool)
 
 
 PHASES = (

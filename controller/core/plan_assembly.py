@@ -10,25 +10,24 @@ from controller.core.autoscale import planning
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
 from controller.core.disruption import disruption_notes, marking, repair
-from controller.core.lifecycle import adoption, naming, set_up_record
+from controller.core.lifecycle import naming, set_up_record
 from controller.core.model.availability import is_being_stopped
 from controller.core.model.disruptions import Stage
 from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import (
     Create,
-    Delete,
     Install,
     Operate,
     Plan,
     SpreadReport,
     Tag,
-    requested_deletions,
 )
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.placement import spread
 from controller.core.placement.spread import Layout
 from controller.core.protection import approvals, creation_stop, large_removal
+from controller.core.protection.requested_removal import requested_removal
 from controller.core.requeue.next_observation import seconds_to_next_observation
 from controller.core.rollout import advance, outage, rollout_notes, steps
 from controller.core.status import notes
@@ -45,7 +44,7 @@ if TYPE_CHECKING:
 _CHANGES = (Tag, Install, Operate)
 
 
-def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
+def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None) -> Plan:
     """Build the plan. The same draft always gives the same order of everything in it."""
     rollouts = rollout_notes.find_rollouts(context, draft)
     creates = [step for step in draft.steps if type(step) is Create]
@@ -65,7 +64,7 @@ def finish(context: PlanningContext, draft: PlanDraft) -> Plan:
         observed=context.size,
         steps=tuple(draft.steps),
         blocked=tuple(draft.blocked),
-        approval=needed_approval(context, draft),
+        approval=approval,
         spread=report,
         notes=notes.compute_notes(context, draft, report, rollouts),
         drift=draft.drift,
@@ -166,7 +165,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             context.observed,
             approval,
             context.now,
-            deleted=_requested_deletions(context, draft),
+            deleted=requested_removal(context) if plan.requested_deletions else 0,
         ),
         rollout=None if is_passive else advance.new_tag_value(context),
         leaving=draft.disruption_tag,
@@ -176,32 +175,6 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             *(() if is_passive else advance.new_records(context)),
         ),
     )
-
-
-def needed_approval(context: PlanningContext, draft: PlanDraft) -> Approval | None:
-    """The approval that the deletions decided so far need, or those of VMs whose pool was removed."""
-    fleet, explicit = (
-        context.fleet,
-        len(draft.explicit) - planning.automatic_deletions(context, draft),
-    )
-    used = approvals.read_used(context)
-    return approvals.approval(
-        fleet,
-        explicit,
-        context.size,
-        used,
-        context.now,
-        adopted=adoption.surplus(context),
-        outside=0 if fleet.absent else len(context.by_phase.outside),
-        in_large_removal=large_removal.must_wait(
-            fleet, context.observed, explicit, used, context.now
-        ),
-    )
-
-
-def _requested_deletions(context: PlanningContext, draft: PlanDraft) -> int:
-    found = requested_deletions([step for step in draft.steps if type(step) is Delete])
-    return max(0, found - planning.automatic_deletions(context, draft))
 
 
 def _set_tags(context: PlanningContext) -> Mapping[str, str]:

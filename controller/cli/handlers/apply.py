@@ -29,7 +29,7 @@ from controller.cli.handlers.scale_set_tags import CommandOptions
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
 from controller.cli.output.suggested_command import suggested_command
-from controller.core.protection.approvals import is_token_of
+from controller.core.protection.approval_tokens import is_token_of
 from controller.formats.views.plan_rows import totals_of
 from controller.sources.first_boot_files import read_referenced_file
 from controller.sources.spec_edit import SpecEdit

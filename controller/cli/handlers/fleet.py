@@ -12,7 +12,7 @@ from controller.cli.handlers.load_specs import select_one
 from controller.cli.handlers.preview import preview
 from controller.cli.output.exit_codes import CommandError
 from controller.cli.output.suggested_command import suggested_command
-from controller.core.protection.approvals import is_token_of
+from controller.core.protection.approval_tokens import is_token_of
 from controller.engine.actions.spec_changes import approving, pausing, resuming
 
 if TYPE_CHECKING:

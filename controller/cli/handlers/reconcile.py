@@ -22,7 +22,7 @@ from controller.cli.output.screen import shorten
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.cost.estimate import with_cost
 from controller.core.later_steps import with_later_steps
-from controller.core.protection.approvals import is_token_of
+from controller.core.protection.approval_tokens import is_token_of
 from controller.engine.converge import converge
 from controller.engine.execute.manager_record import end_command
 from controller.engine.observe.other_fleets import fleets_of_command

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason, key_of
 from controller.core.model.fleet_intent import is_deletion_requested
-from controller.core.protection.approvals import is_token_of, second_fleet_token
+from controller.core.protection.approval_tokens import is_token_of, second_fleet_token
 from controller.core.protection.limits import approval_token
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.acceptance.claims import is_approved
 from controller.core.model import manager, tags
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.protection.approvals import second_fleet_token
+from controller.core.protection.approval_tokens import second_fleet_token
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

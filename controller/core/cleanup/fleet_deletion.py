@@ -81,7 +81,6 @@ def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
     fleet, now = context.fleet, context.now
     since = marked_since(fleet, context.observed, now)
     victims, kept = _victims(context, since or now)
-    draft.explicit += victims
     draft.blocked += (*kept, *_unmanaged(context))
     if since is None:
         draft.add_step(MarkSet(Reason.TOMBSTONE, _mark_reason(context), marked=True))

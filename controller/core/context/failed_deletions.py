@@ -53,7 +53,6 @@ def postpone(context: PlanningContext, draft: PlanDraft) -> None:
     draft.blocked += postponed
     waiting = {blocked.instance for blocked in postponed if blocked.instance}
     draft.deleted = [member for member in draft.deleted if member.name not in waiting]
-    draft.explicit = [victim for victim in draft.explicit if victim.instance not in waiting]
     draft.withdraw_deletions(waiting)
 
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
-    from controller.core.model.steps import MemberDrift, Step, Victim
+    from controller.core.model.steps import MemberDrift, Step
     from controller.core.placement.placement import PlacementResult
     from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
@@ -43,7 +43,6 @@ class PlanDraft:
         disruption_tag: New value of ``evenkeel-leaving``, which has these records; None if it stays as it is.
         records: New values of other tags of the scale set.
         deleted: VMs that the steps delete.
-        explicit: Those of them that are deleted because of the number or names in the spec.
         placed: New VMs of each pool.
         reachable: VMs by domain after the most even plan with as many creations and deletions.
         installing: VMs on which an extension is being installed.
@@ -71,7 +70,6 @@ class PlanDraft:
     disruption_tag: str | None = None
     records: dict[str, str] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
-    explicit: list[Victim] = field(default_factory=list)
     placed: list[tuple[Pool, PlacementResult]] = field(default_factory=list)
     reachable: Counter[str] = field(default_factory=Counter)
     installing: list[str] = field(default_factory=list)
@@ -110,8 +108,7 @@ class PlanDraft:
     def withdraw_deletions(self, names: Collection[str]) -> None:
         """Take VMs out of the steps that delete them, and remove the steps that then delete none.
 
-        ``deleted`` and ``explicit`` stay as they are: a VM that is deallocated instead still leaves its pool, and one that
-        is drained first still needs its approval.
+        ``deleted`` stays as it is: a VM that is deallocated instead still leaves its pool.
         """
         remaining: list[Step] = []
         for step in self._steps:

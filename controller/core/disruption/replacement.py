@@ -22,12 +22,13 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES
 from controller.core.protection import limits
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import advance, members, steps
 from controller.core.stateful.names import slot_words
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
     from controller.core.disruption.outcome import Outcomes
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Approval
 
 _NO_SUCCESSOR = Blocked(
     Prevented.AVAILABILITY, "it is kept because no VM can be created in its place yet"
@@ -47,11 +47,7 @@ _NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 _LAST_OLD = "it is the last VM with the earlier template, and is kept until the new ones have passed the last step"
 
 
-def advance_work(
-    outcomes: Outcomes,
-    active: Sequence[Member],
-    needed_approval: Callable[[PlanDraft], Approval | None],
-) -> None:
+def advance_work(outcomes: Outcomes, active: Sequence[Member]) -> None:
     """Decide about each VM whose record was observed."""
     context, draft = outcomes.context, outcomes.draft
     deleted = {one.name for one in draft.deleted}
@@ -59,11 +55,11 @@ def advance_work(
     if not works:
         return
     present = [one for one in active if one.name not in deleted]
-    unapproved = _unapproved(context, draft, works, present, needed_approval)
+    unapproved = _unapproved(context, works, present)
     # VMs that are out of service are counted before any other is taken out.
     works.sort(key=lambda one: (not is_committed(one.record), not one.record.restoring))
     needed_back = _needed_back(outcomes, works, present)
-    leaving = _leaving_voter(context, draft, needed_approval)
+    leaving = _leaving_voter(context, draft)
     advancer = _Advancer(outcomes, present, unapproved, needed_back, leaving)
     for work in works:
         advancer.advance(work)
@@ -90,11 +86,7 @@ def _needed_back(
     return None
 
 
-def _leaving_voter(
-    context: PlanningContext,
-    draft: PlanDraft,
-    needed_approval: Callable[[PlanDraft], Approval | None],
-) -> Blocked | None:
+def _leaving_voter(context: PlanningContext, draft: PlanDraft) -> Blocked | None:
     """Return that a scale-in drains or deletes a voter in this pass, so that no work on another one begins."""
     if context.fleet.quorum is None:
         return None
@@ -105,8 +97,7 @@ def _leaving_voter(
     records = filter(None, map(context.disruption_records.get, names))
     if not names or any(is_overdue(context, record) for record in records):
         return None
-    approval = needed_approval(draft)
-    if approval is not None and not (approval.given or approval.removes_pool):
+    if is_scale_in_unapproved(context):
         return None
     words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
     return Blocked(Prevented.QUORUM, words)
@@ -303,19 +294,13 @@ def _inferred_left(context: PlanningContext, draft: PlanDraft) -> int:
 
 
 def _unapproved(
-    context: PlanningContext,
-    draft: PlanDraft,
-    works: Sequence[Work],
-    present: Sequence[Member],
-    needed_approval: Callable[[PlanDraft], Approval | None],
+    context: PlanningContext, works: Sequence[Work], present: Sequence[Member]
 ) -> frozenset[str]:
-    """Add the VMs that nothing replaces to the requested deletions, and return them if these wait for an approval."""
+    """Return the VMs that nothing replaces, if their deletion waits for an approval."""
+    if not is_scale_in_unapproved(context):
+        return frozenset()
     replaced = [one.member for one in works if one.record.action is Action.REPLACE]
-    surplus = _without_substitute(context, replaced, present)
-    draft.explicit += [Victim(name, "the spec wants fewer VMs") for name in sorted(surplus)]
-    approval = needed_approval(draft) if surplus else None
-    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
-    return surplus if is_unapproved else frozenset()
+    return _without_substitute(context, replaced, present)
 
 
 def _without_substitute(

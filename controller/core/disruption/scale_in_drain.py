@@ -18,6 +18,7 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.outcome import Outcomes
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Approval
 
 _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
@@ -34,12 +34,12 @@ _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
 _RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
 
 
-def drain_first(outcomes: Outcomes, approval: Approval | None) -> None:
+def drain_first(outcomes: Outcomes) -> None:
     """Take the VMs that are not drained yet out of the deletions."""
     context, draft = outcomes.context, outcomes.draft
     if context.fleet.drain is None:
         return
-    is_unapproved = approval is not None and not (approval.given or approval.removes_pool)
+    is_unapproved = is_scale_in_unapproved(context)
     members = {one.name: one for one in draft.deleted}
     candidates = [
         Candidate(members[victim.instance], step.reason, victim.why)

@@ -51,14 +51,24 @@ def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime
         yield f"{inferred} VMs would be deleted automatically; the limit is {cap}"
     explicit = sum(len(step.victims) for step in plan.deletes if step.reason in _NEED_APPROVAL)
     # The numbers of the planner's approval rule, repeated on purpose: a shared constant would share a mistake.
-    edited = explicit - autoscale.without_approval(fleet)
-    edited -= guard_zone_loss.without_approval(fleet, observed, plan)
+    edited = _removed_by_edit(fleet, observed, explicit, now) if explicit else 0
     if edited > 10 and edited * 100 > 30 * members and plan.approval is None:
-        yield f"{explicit} of {members} VMs would be deleted without approval"
+        yield f"{edited} of {members} VMs would be deleted without approval"
     adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
     joins = any(not one.owned and one.name in adopted for one in observed.members)
     if explicit and joins and len(fleet.pools) == 1 and plan.approval is None:
         yield f"{explicit} VMs would be deleted for adopted ones without approval"
+
+
+def _removed_by_edit(fleet: Fleet, observed: Observed, deleted: int, now: datetime) -> int:
+    """Count the VMs that an edit removes in the end, if a plan deletes that many now."""
+    pools = {pool.name for pool in fleet.pools}
+    existing = sum((vm.pool or "") in pools and _counts(vm.instance, now) for vm in observed.owned)
+    replaced = {vm.instance.tags.get("evenkeel-replaces") for vm in observed.owned}
+    substituted = {vm.instance.tags.get("evenkeel-substitute-for") for vm in observed.owned}
+    given_up = {vm.name for vm in observed.owned if vm.instance.zone in fleet.placement.excluded}
+    doubled = len({vm.name for vm in observed.owned} & (replaced | (substituted - given_up)))
+    return max(deleted, existing - fleet.count) - doubled - autoscale.without_approval(fleet)
 
 
 def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:

@@ -59,15 +59,6 @@ def surplus(fleet: Fleet, observed: Observed, plan: Plan) -> Counter[str]:
     return Counter((one.pool or "") if only is None else only for one in found)
 
 
-def without_approval(fleet: Fleet, observed: Observed, plan: Plan) -> int:
-    """Count the deleted substitutes whose VMs serve again and stay."""
-    if not (fleet.grows_after_zone_loss and plan.deletes):
-        return 0
-    members, victims = _active(observed), set(plan.victims)
-    originals = {old for new, old in _substitutes(members).items() if new in victims} - victims
-    return sum(_serves(members[name], observed) for name in originals)
-
-
 def _active(observed: Observed) -> dict[str, Member]:
     now = observed.observed_at
     return {one.name: one for one in observed.owned if classify(one.instance, now) not in LEAVING}

@@ -15,6 +15,7 @@ from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Operate, Tag, Victim
 from controller.core.model.tags import POOL
+from controller.core.protection.approvals import needed_approval
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.protection.locks import read_only_lock
 from controller.core.protection.quorum import voting_group
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Approval
 
 MAX_TAGS_PER_PASS = 50
 
@@ -53,7 +53,6 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
 def remove_members(
     context: PlanningContext,
     draft: PlanDraft,
-    approval: Approval | None,
     early: Callable[[], Collection[Member]],
 ) -> list[Member]:
     """Delete the VMs of removed pools if that is approved, and report them otherwise. Return those that go into quarantine instead.
@@ -63,6 +62,7 @@ def remove_members(
     """
     if not context.by_phase.outside:
         return []
+    approval = needed_approval(context)
     is_approved = approval is not None and approval.removes_pool and approval.given
     lacking = _lacking(context)
     may_be_early = is_approved and lacking and not context.fleet.quorum

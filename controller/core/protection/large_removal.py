@@ -22,7 +22,7 @@ from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import read_open_serials
 from controller.core.model.tags import APPROVED, SCALED_IN, SUBSTITUTE_FOR, parse_time
-from controller.core.protection import approvals
+from controller.core.protection import approval_tokens
 from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Approval, Plan
-    from controller.core.protection.approvals import UsedApprovals
+    from controller.core.protection.approval_tokens import UsedApprovals
     from controller.spec.values import Fleet
 
 PERIOD = timedelta(minutes=30)
@@ -79,7 +79,8 @@ def format_record(record: ScaleInRecord) -> str:
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     """Whether the spec asks for deletions now or after the hold time, so that the other fleets have to be known."""
-    is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
+    is_waiting = plan.approval is not None and not plan.approval.removes_pool
+    is_scale_in = is_waiting or plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
     return is_scale_in or (is_deletion_requested(fleet) and bool(_vms(fleet, observed)))
 
 
@@ -93,13 +94,13 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     """
     fleet, members = as_requested(with_counts(fleet, observed)), _count(fleet, observed, now)
     tags = _tags(observed)
-    used, record = approvals.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
+    used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
     is_old = (
-        record.waiting in approvals.deletion_tokens(fleet, used.count)
+        record.waiting in approval_tokens.deletion_tokens(fleet, used.count)
         and record.waiting_since is not None
         and now - record.waiting_since > PERIOD
     )
-    if is_observe_only(fleet) or is_old or approvals.is_given(fleet, used, now):
+    if is_observe_only(fleet) or is_old or approval_tokens.is_given(fleet, used, now):
         return Removal(groups, members, 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
@@ -111,20 +112,20 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
 
 
 def must_wait(
-    fleet: Fleet, observed: Observed, explicit: int, used: UsedApprovals, now: datetime
+    fleet: Fleet, observed: Observed, requested: int, used: UsedApprovals, now: datetime
 ) -> bool:
-    """Whether ``explicit`` deletions are part of a large removal, now or when they were first planned."""
-    if not explicit:
+    """Whether ``requested`` deletions are part of a large removal, now or when they were first planned."""
+    if not requested:
         return False
     record = parse(_tags(observed).get(SCALED_IN))
     # Approvals of other fleets make the sums smaller. That must not release this one.
-    if record.waiting == approvals.deletion_token(fleet, used.count):
+    if record.waiting == approval_tokens.deletion_token(fleet, used.count):
         return True
     members = _count(fleet, observed, now)
     before = max(members, record.before_now(now))
     removed = min(
-        before - members + explicit,
-        max(explicit, before - desired_vms(as_requested(fleet))),
+        before - members + requested,
+        max(requested, before - desired_vms(as_requested(fleet))),
     )
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 

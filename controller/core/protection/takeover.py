@@ -12,7 +12,7 @@ from controller.core.model import manager
 from controller.core.model.manager import DELIVERY_TIME
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import MANAGER
-from controller.core.protection.approvals import takeover_token
+from controller.core.protection.approval_tokens import takeover_token
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

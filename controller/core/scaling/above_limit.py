@@ -100,7 +100,6 @@ def delete(context: PlanningContext, draft: PlanDraft) -> None:
         draft.deleted.append(member)
     if victims:
         draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
-        draft.explicit += victims
 
 
 def _undecided(

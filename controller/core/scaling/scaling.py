@@ -131,7 +131,6 @@ def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Me
             draft.limited_pools.add(change.pool.name)
         if change.victims:
             draft.add_step(Delete(Reason.SCALE_IN, change.victims, inferred=False))
-            draft.explicit += change.victims
             draft.deleted += change.deleted
         if change.placed:
             draft.placed.append((change.pool, change.placed))

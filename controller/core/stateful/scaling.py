@@ -71,7 +71,6 @@ def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Membe
             draft.deleted.append(member)
         if victims:
             draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
-            draft.explicit += victims
 
 
 def _above_replicas(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.warm_pool import fitness, refilling, upkeep
 from controller.core.warm_pool.record import WarmStage, is_deallocated, is_named
 
@@ -13,17 +14,16 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.model.steps import Approval
     from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
 _CHANGING = {WarmStage.NEW: "being installed", WarmStage.DEALLOCATING: "being deallocated"}
 
 
-def finish(warm_draft: WarmPoolDraft, approval: Approval | None) -> None:
-    """Renew and refill the warm pools, and record them. A scale-in that waits for ``approval`` gives them no VM."""
+def finish(warm_draft: WarmPoolDraft) -> None:
+    """Renew and refill the warm pools, and record them. A scale-in that waits for approval gives them no VM."""
     deleted = upkeep.keep_up(warm_draft)
-    if approval is None or approval.given or approval.removes_pool:
+    if not is_scale_in_unapproved(warm_draft.context):
         refilling.keep_victims(warm_draft, deleted)
     elif warm_draft.context.fleet.scale_in.deallocates:
         words = "after the approval, surplus VMs are deallocated; only those in scaleIn.remove are deleted"

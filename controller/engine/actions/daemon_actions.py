@@ -18,7 +18,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import MarkSet, Tag
 from controller.core.model.tag_values import with_value
 from controller.core.plan import observe_context, plan
-from controller.core.protection.approvals import is_token_of
+from controller.core.protection.approval_tokens import is_token_of
 from controller.core.protection.deletion_blockers import hold_of
 from controller.engine.actions import spec_changes
 from controller.engine.actions.hold_tag import held_by_other, hold_problem, hold_tags

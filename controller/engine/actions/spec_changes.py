@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
-from controller.core.protection.approvals import is_token_of
+from controller.core.protection.approval_tokens import is_token_of
 from controller.engine.audit.recorded_provider import AuditContext
 from controller.engine.audit.trail import TrailError
 from controller.formats.text import time_text

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.acceptance.acceptance import FreezeReason
-from controller.core.protection.approvals import deletion_token, second_fleet_token
+from controller.core.protection.approval_tokens import deletion_token, second_fleet_token
 from controller.core.protection.limits import approval_token
 from controller.spec.values import Fleet
 from tests.core.acceptance.source_readings import (

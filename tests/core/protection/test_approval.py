@@ -15,8 +15,8 @@ from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.protection import approvals, limits
-from controller.core.protection.approvals import UsedApprovals
+from controller.core.protection import approval_tokens, approvals, limits
+from controller.core.protection.approval_tokens import UsedApprovals
 from controller.core.scaling import batches
 from controller.spec.values import Fleet, Limits
 from providers.base import PowerState, Priority
@@ -86,17 +86,17 @@ def test_token_fits_scale_set_and_numbers(
     fleet = a_fleet(0)
     for token, good in (
         (limits.approval_token(fleet), of_text),
-        (approvals.deletion_token(fleet), of_numbers),
+        (approval_tokens.deletion_token(fleet), of_numbers),
     ):
         edited = replace(fleet, approval=f"other {token}", **change)
         approval = approvals.approval(edited, 11, 11, UsedApprovals(), NOW)
         assert approval is not None
         assert approval.given == good
-        assert approvals.is_token_of(edited, token) == good
+        assert approval_tokens.is_token_of(edited, token) == good
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("token_of", [limits.approval_token, approvals.deletion_token])
+@pytest.mark.parametrize("token_of", [limits.approval_token, approval_tokens.deletion_token])
 def test_approval_is_valid_once(token_of: Callable[[Fleet], str]) -> None:
     """A deletion may continue for a day under its approval. The same deletion later needs a new one."""
     fleet = a_fleet(0)
@@ -126,44 +126,44 @@ def test_approval_is_valid_once(token_of: Callable[[Fleet], str]) -> None:
 
 def test_completed_approval_ends_while_another_waits() -> None:
     """After a large deletion its approval ends, even if the VMs of a removed pool still wait for theirs."""
-    used = {tags.APPROVED: approvals.format_used(UsedApprovals(1, ("0" * 12,), NOW))}
+    used = {tags.APPROVED: approval_tokens.format_used(UsedApprovals(1, ("0" * 12,), NOW))}
     needed = approvals.approval(
-        a_fleet(20), 0, 22, approvals.parse(used[tags.APPROVED]), NOW, outside=2
+        a_fleet(20), 0, 22, approval_tokens.parse(used[tags.APPROVED]), NOW, outside=2
     )
     value = approvals.new_tag_value(needed, used, NOW, complete=True)
-    assert approvals.parse(value).since is None
+    assert approval_tokens.parse(value).since is None
     assert approvals.new_tag_value(needed, used, NOW, complete=False) == ""
 
 
-@pytest.mark.parametrize("cause", approvals.Cause)
-def test_token_is_recognized_after_many_approvals(cause: approvals.Cause) -> None:
+@pytest.mark.parametrize("cause", approval_tokens.Cause)
+def test_token_is_recognized_after_many_approvals(cause: approval_tokens.Cause) -> None:
     """Each approval has another token, and the spec alone shows that it is for this fleet."""
     fleet, other = a_fleet(0), a_fleet(1)
-    tokens = {approvals.deletion_token(fleet, earlier, cause) for earlier in range(1000)}
+    tokens = {approval_tokens.deletion_token(fleet, earlier, cause) for earlier in range(1000)}
     assert len(tokens) == 1000
-    assert all(approvals.is_token_of(fleet, token) for token in tokens)
-    assert not any(approvals.is_token_of(other, token) for token in tokens)
+    assert all(approval_tokens.is_token_of(fleet, token) for token in tokens)
+    assert not any(approval_tokens.is_token_of(other, token) for token in tokens)
 
 
 def test_tokens_are_recognized_quickly() -> None:
     """The daemon compares all tokens with all fleets in its event loop, so 3,000 comparisons take less than a second."""
     fleet = a_fleet(0)
     start = time.process_time()
-    assert not any(approvals.is_token_of(fleet, f"{number:012x}") for number in range(3000))
+    assert not any(approval_tokens.is_token_of(fleet, f"{number:012x}") for number in range(3000))
     assert time.process_time() - start < 1
 
 
 @pytest.mark.parametrize("value", [None, "", "x", "x;y;z", "²;;"])
 def test_invalid_record_is_no_approval(value: str | None) -> None:
     """An unreadable tag approves nothing."""
-    assert approvals.parse(value) == UsedApprovals()
+    assert approval_tokens.parse(value) == UsedApprovals()
 
 
 def test_record_is_read_back() -> None:
     """The tag has the number of used approvals, the time and the last tokens."""
     used = UsedApprovals(14, tuple(f"{number:012x}" for number in range(12)), NOW)
-    assert approvals.parse(approvals.format_used(used)) == used
-    assert len(approvals.format_used(used)) <= tags.VALUE_LIMIT
+    assert approval_tokens.parse(approval_tokens.format_used(used)) == used
+    assert len(approval_tokens.format_used(used)) <= tags.VALUE_LIMIT
 
 
 def test_token_stays_the_same_between_versions() -> None:
@@ -216,9 +216,9 @@ def test_pools_count_together() -> None:
 @pytest.mark.parametrize(("replicas", "ends"), [(5, False), (6, True)])
 def test_approval_continues_while_its_deletion_waits(replicas: int, *, ends: bool) -> None:
     """A pass in which no VM can be deleted ends an approval only if the spec has other numbers by then."""
-    used = UsedApprovals(1, (approvals.deletion_token(a_fleet(5)),), NOW)
+    used = UsedApprovals(1, (approval_tokens.deletion_token(a_fleet(5)),), NOW)
     seen = observed(members_in({"1": 30}), locks=None)
     assert seen.scale_set is not None
-    scale_set = replace(seen.scale_set, tags={tags.APPROVED: approvals.format_used(used)})
+    scale_set = replace(seen.scale_set, tags={tags.APPROVED: approval_tokens.format_used(used)})
     made = plan(a_fleet(replicas), replace(seen, scale_set=scale_set), Memory(), NOW)
     assert bool(made.approved) is ends

@@ -13,7 +13,7 @@ from controller.core.model.manager import VALID_FOR, ManagerRecord
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.reasons import Prevented
 from controller.core.plan import plan
-from controller.core.protection import approvals, takeover
+from controller.core.protection import approval_tokens, takeover
 from controller.spec.values import Controller, Fleet
 from tests.harness.builders import NOW, a_fleet, members_in, observed
 
@@ -51,7 +51,9 @@ def test_every_combination() -> None:
         )
         older = frozenset({"git:1"}) if descends else frozenset[str]()
         own = replace(OWN, edited_at=edited_at, older_revisions=older)
-        token = approvals.takeover_token(fleet, f"{record.controller} {record.since.isoformat()}")
+        token = approval_tokens.takeover_token(
+            fleet, f"{record.controller} {record.since.isoformat()}"
+        )
         fleet = replace(fleet, controller=own, approval=token if is_approved else None)
         is_newer = descends or edited_at == NOW - HOUR / 2
         waits = is_valid and not (same_spec or same_controller or is_newer or is_approved)
@@ -87,7 +89,7 @@ def test_plan_names_the_other_controller() -> None:
         in blocked.detail
     )
     token = blocked.detail.rpartition("evenkeel/approve: ")[2].strip("`")
-    assert approvals.is_token_of(fleet, token)
+    assert approval_tokens.is_token_of(fleet, token)
     approved = plan(replace(fleet, approval=token), recorded(OTHER), Memory(), NOW)
     assert len(approved.victims) == 3
 
@@ -96,7 +98,7 @@ def test_takeover_is_approved_once() -> None:
     """The token does not fit when the other controller has taken the fleet back."""
     later = replace(OTHER, since=NOW)
     fleet = managed(
-        approval=approvals.takeover_token(managed(), f"other {OTHER.since.isoformat()}")
+        approval=approval_tokens.takeover_token(managed(), f"other {OTHER.since.isoformat()}")
     )
     assert takeover.may_change(fleet, OTHER, NOW)
     assert not takeover.may_change(fleet, later, NOW)
@@ -104,7 +106,7 @@ def test_takeover_is_approved_once() -> None:
 
 def test_takeover_approves_no_deletion() -> None:
     """A large deletion after an approved takeover needs its own approval."""
-    token = approvals.takeover_token(managed(1), f"other {OTHER.since.isoformat()}")
+    token = approval_tokens.takeover_token(managed(1), f"other {OTHER.since.isoformat()}")
     made = plan(managed(1, approval=token), recorded(OTHER, 20), Memory(), NOW)
     assert made.approval is not None
     assert not made.approval.given

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model import tags
-from controller.core.protection.approvals import deletion_token
+from controller.core.protection.approval_tokens import deletion_token
 from controller.engine.execute.instance_requests import instance_request
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict

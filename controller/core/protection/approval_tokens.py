@@ -1,0 +1,157 @@
+"""The tokens of approvals. Each is valid once.
+
+A token is computed from the scale set, the cause, the numbers of VMs to be left and a counter of approvals, so that
+labels or a reordered spec do not change it. The scale set's tag ``evenkeel-approved`` has the counter and records each
+used approval before the first VM is deleted. The deletion may then continue for a day, in as many passes as needed.
+
+The counter of a new scale set starts at a number that depends on its creation time. So a token that was used for a deleted
+scale set is not valid for the next one with the same name.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+from controller.core.autoscale.counts import most_replicas
+from controller.core.model.steps import Approval
+from controller.core.model.tags import FIRST_COUNT, number_of, parse_time
+from controller.core.protection.limits import approval_token
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from controller.spec.values import Fleet
+
+VALID_FOR = timedelta(days=1)
+"""How long a deletion may continue after its approval was first used."""
+_NUMBERS = 2**25
+"""The counter is used modulo this, so that a token can be recognized without the scale set."""
+_TOKEN = re.compile(r"[0-9a-f]{12}")
+_TOKENS = 16**12
+_STEP = 0x9E3779B97F4B
+"""Difference between the tokens of successive approvals. It is odd, so ``is_token_of`` can compute the number from a
+token: the daemon checks each token against each fleet whenever it reads the specs."""
+_STEP_INVERSE = pow(_STEP, -1, _TOKENS)
+_KEPT = 12
+"""Used tokens in ``evenkeel-approved``: as many as fit into a value."""
+
+
+class Cause(StrEnum):
+    """What is approved.
+
+    Deletions on request or for adopted VMs, managing a fleet in place of another controller, or a second fleet.
+    """
+
+    REQUESTED = "Requested"
+    ADOPTION = "Adoption"
+    POOL_REMOVED = "PoolRemoved"
+    TAKEOVER = "Takeover"
+    SECOND_FLEET = "SecondFleet"
+
+
+_DELETIONS = (Cause.REQUESTED, Cause.ADOPTION, Cause.POOL_REMOVED)
+
+
+@dataclass(frozen=True, slots=True)
+class UsedApprovals:
+    """The counter of approvals of a scale set, and the last used tokens, the latest first.
+
+    ``since`` is when the latest was first used; None if its deletion is complete.
+    """
+
+    count: int = 0
+    tokens: tuple[str, ...] = ()
+    since: datetime | None = None
+
+    @property
+    def accepts_token_of_text(self) -> bool:
+        """Whether the scale set may be older than the counter, so that a token of version 0.1.0 is for it."""
+        return self.count < FIRST_COUNT
+
+    def in_use(self, now: datetime) -> str:
+        """Return the token under which a deletion may continue; empty if there is none."""
+        is_valid = self.since is not None and now - self.since <= VALID_FOR
+        return self.tokens[0] if is_valid and self.tokens else ""
+
+
+def parse(value: str | None) -> UsedApprovals:
+    """Parse ``count;time;tokens``. An invalid value counts as no approval, so that a new one is needed."""
+    count, _, rest = (value or "").partition(";")
+    since, _, tokens = rest.partition(";")
+    if not (count.isascii() and count.isdigit()):
+        return UsedApprovals()
+    return UsedApprovals(int(count), tuple(filter(None, tokens.split(","))), parse_time(since))
+
+
+def format_used(used: UsedApprovals) -> str:
+    """Return the value of the tag ``evenkeel-approved``."""
+    since = used.since.isoformat(timespec="seconds") if used.since else ""
+    return f"{used.count};{since};{','.join(used.tokens[:_KEPT])}"
+
+
+def deletion_token(fleet: Fleet, count: int = 0, cause: Cause = Cause.REQUESTED) -> str:
+    """Return the token that approves a large deletion while the scale set's counter is at ``count``."""
+    number = _first_token(fleet, cause) + count % _NUMBERS * _STEP
+    return f"{number % _TOKENS:012x}"
+
+
+def deletion_tokens(fleet: Fleet, count: int) -> frozenset[str]:
+    """Return the tokens of all deletions that could be approved now."""
+    return frozenset(deletion_token(fleet, count, cause) for cause in _DELETIONS)
+
+
+def takeover_token(fleet: Fleet, record: str) -> str:
+    """Return the token that lets this spec replace that of the controller with this ``record``."""
+    return deletion_token(fleet, number_of(record), Cause.TAKEOVER)
+
+
+def second_fleet_token(fleet: Fleet, former: str) -> str:
+    """Return the token that allows this fleet beside the ``former`` scale set, whose VMs stay."""
+    return deletion_token(fleet, number_of(former.lower()), Cause.SECOND_FLEET)
+
+
+def is_token_of(fleet: Fleet, token: str) -> bool:
+    """Whether a token is for something that this spec asks for. Only the scale set shows whether it is still valid."""
+    if _TOKEN.fullmatch(token) is None:
+        return False
+    number = int(token, 16)
+    return token == approval_token(fleet) or any(
+        (number - _first_token(fleet, cause)) * _STEP_INVERSE % _TOKENS < _NUMBERS
+        for cause in Cause
+    )
+
+
+def _first_token(fleet: Fleet, cause: Cause) -> int:
+    wanted = [fleet.absent, sorted((pool.name, most_replicas(pool)) for pool in fleet.pools)]
+    text = json.dumps([fleet.ref.id.lower(), cause, wanted, 0])
+    return int(hashlib.sha256(text.encode()).hexdigest()[:12], 16)
+
+
+def is_given(fleet: Fleet, used: UsedApprovals, now: datetime) -> bool:
+    """Whether the spec has a valid approval for a deletion."""
+    return any(approval_for(fleet, cause, "", used, now).given for cause in _DELETIONS)
+
+
+def approval_for(
+    fleet: Fleet, cause: Cause, why: str, used: UsedApprovals, now: datetime
+) -> Approval:
+    """Return the approval of a deletion with its token, and whether it is given."""
+    # Specs may have a token of version 0.1.0, which is that of their text.
+    of_text = approval_token(fleet) if used.accepts_token_of_text else ""
+    token = deletion_token(fleet, used.count, cause)
+    # When the VMs are adopted, the rest of the deletion is an ordinary one.
+    causes = (cause, Cause.ADOPTION) if cause is Cause.REQUESTED else (cause,)
+    continuing = {of_text, *(deletion_token(fleet, used.count - 1, one) for one in causes)}
+    in_use = used.in_use(now)
+    if in_use and in_use in continuing:
+        return Approval(in_use, why, given=True)
+    given = set((fleet.approval or "").split())
+    if of_text and of_text in given and of_text not in used.tokens:
+        return Approval(of_text, why, given=True)
+    return Approval(token, why, given=token in given)

@@ -1,0 +1,57 @@
+"""How many VMs an edit of the spec takes from a fleet, however long that takes and whichever VMs these will be.
+
+Locks, holds, jobs and drains only delay the removal. If they made it smaller, a large one would pass in small parts.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.lifecycle import adoption
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
+from controller.core.protection.limits import is_observe_only
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+
+@once_per_context
+def requested_removal(context: PlanningContext) -> int:
+    """Count the existing VMs, available or not, beyond those that the spec will leave in each pool."""
+    fleet = context.fleet
+    if is_observe_only(fleet) or fleet.is_frozen:
+        return 0
+    if fleet.absent:
+        return len(context.by_phase.live)
+    # With adopted VMs, nothing shows which part of the surplus is that of lower demand.
+    is_all_requested = adoption.surplus(context) > 0
+    left = {
+        pool.name: pool.count if is_all_requested else max(pool.count, pool.scaled_from)
+        for pool in fleet.pools
+    }
+    return (_existing(context) - Counter(left)).total()
+
+
+def _existing(context: PlanningContext) -> Counter[str]:
+    """Count the VMs by pool name. A VM and those that stand in for it count once."""
+    by_phase, pools = context.by_phase, context.pools
+    # Evicted VMs take no place, but the scale-in of a pool to 0 deletes them, too.
+    failed = (vm for vm in by_phase.failed if context.counts(vm) or not pools[vm.name].count)
+    members = (*by_phase.active, *failed)
+    doubled = _doubled(context, members)
+    return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)
+
+
+def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
+    """Return the VMs whose place another one has, so that one of the two would go without any edit."""
+    replaced = {vm.instance.tags.get(REPLACES, "") for vm in members}
+    substituted = {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in members}
+    # Giving up a zone is an edit: it deletes the VMs there, with their disks.
+    excluded = context.fleet.placement.excluded
+    given_up = {vm.name for vm in members if vm.instance.zone in excluded}
+    return (replaced & context.disruption_records.keys()) | (substituted - given_up)
