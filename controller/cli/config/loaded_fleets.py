@@ -22,7 +22,7 @@ def configured_waves(composition: Composition) -> WaveReader | None:
     config = current_config()
     if config is None or config.waves is None:
         return None
-    return WaveReader(config.waves, composition.provider, composition.clock, _loaded())
+    return WaveReader(config.waves, composition.provider, composition.clock, _loaded(), _invalid())
 
 
 def configured_costs() -> CostKeeper | None:
@@ -30,12 +30,7 @@ def configured_costs() -> CostKeeper | None:
     config = current_config()
     if config is None or config.costs is None:
         return None
-    context = click.get_current_context()
-    # The daemon counts the last valid specs.
-    invalid = (
-        set() if context.command.name == "run" else context.meta.setdefault(INVALID_SPECS, set())
-    )
-    return CostKeeper(config.costs, _loaded(), invalid=invalid.copy)
+    return CostKeeper(config.costs, _loaded(), invalid=_invalid())
 
 
 def paths_to_reconcile(file: str) -> tuple[str, ...]:
@@ -53,3 +48,12 @@ def _loaded() -> Callable[[], Iterable[Fleet]]:
         {} if context.command.name == "run" else context.meta.setdefault(LOADED_FLEETS, {})
     )
     return loaded.values
+
+
+def _invalid() -> Callable[[], Iterable[str]]:
+    context = click.get_current_context()
+    # The daemon knows its last valid specs, and which are invalid now.
+    invalid: set[str] = (
+        set() if context.command.name == "run" else context.meta.setdefault(INVALID_SPECS, set())
+    )
+    return invalid.copy

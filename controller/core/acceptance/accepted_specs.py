@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.spec.values import DeletionPolicy
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
     from datetime import datetime
 
     from controller.spec.values import Fleet
@@ -177,6 +178,20 @@ class SourceContents:
 def key_of(fleet: Fleet) -> str:
     """The key of a fleet: the ARM id of its scale set in lower case. It stays the same if the fleet is renamed."""
     return fleet.ref.id.lower()
+
+
+def unknown_specs(accepted: AcceptedSpecs, contents: Iterable[SourceContent]) -> Iterator[str]:
+    """Name the sources, files and fleets that may have a spec of which no valid version is known."""
+    known = {spec.key for spec in accepted.specs if spec.fleet is not None}
+    invalid: set[str | None] = set()
+    for content in contents:
+        if content.error is not None:
+            yield content.root
+        yield from (claim.where for claim in content.broken if claim.key not in known)
+        invalid.update(claim.key for claim in content.broken)
+    # Such as a fleet that two sources define.
+    without_spec = (spec for spec in accepted.specs if spec.fleet is None)
+    yield from (spec.name for spec in without_spec if spec.key not in invalid)
 
 
 def superseded(begun: AcceptedSpec, now: AcceptedSpec | None) -> str | None:

@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import is_busy, records_by_name
+from controller.core.model import young_spot
 from controller.core.model.availability import Answer, classify, serves
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.spec.values import Action
@@ -78,7 +79,10 @@ def _is_relevant(call: HookCall, records: Mapping[str, DisruptionRecord]) -> boo
 
 
 def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
-    """Remember the guards that a plan has found active."""
+    """Remember the guards that a plan has found active, and the young Spot VMs that it deletes."""
+    if memory.young_spot:
+        deleted = (victim.instance for step in plan.deletes for victim in step.victims)
+        memory = young_spot.after_deletions(memory, deleted)
     outages = dict(memory.outages) | dict.fromkeys(plan.outages, now)
     return replace(
         memory,

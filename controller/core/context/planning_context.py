@@ -92,7 +92,7 @@ class Source:
         earlier: The template and sizes for the others.
         earlier_image_version: As ``image_version``, for these.
         blocked: Why the others cannot be created, if ``earlier`` is unknown.
-        prefers_earlier: A scale-in keeps VMs with ``earlier`` rather than others.
+        kept: A scale-in keeps VMs with this template and these sizes rather than others; None: those of the spec.
         proven: Serving VMs with the earlier template, while the new one has not passed its steps.
     """
 
@@ -101,7 +101,7 @@ class Source:
     earlier: PoolVersion | None = None
     earlier_image_version: str = ""
     blocked: Blocked | None = None
-    prefers_earlier: bool = False
+    kept: PoolVersion | None = None
     proven: frozenset[str] = frozenset()
 
 
@@ -202,9 +202,9 @@ class PlanningContext:
     def as_wanted(self, pool: Pool) -> Pool:
         """Return a pool with the template and sizes that a scale-in keeps: the earlier ones while the new ones are not proven."""
         source = self.decisions.sources.get(pool.name)
-        if source is None or source.earlier is None or not source.prefers_earlier:
+        if source is None or source.kept is None:
             return pool
-        return replace(pool, template=source.earlier.template, sizes=source.earlier.sizes)
+        return replace(pool, template=source.kept.template, sizes=source.kept.sizes)
 
     def since(self, member: Member) -> datetime:
         """Return since when a VM that does not certainly serve is known to be so."""

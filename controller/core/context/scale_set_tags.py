@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.lifecycle import naming_record as naming
-from controller.core.model import manager, serials, tag_values, tags, unavailable_offerings
+from controller.core.model import manager, serials, tag_values, tags, young_spot
 from controller.core.model.observed import Serials
 from controller.core.model.snapshots import parse_serials
 
@@ -130,7 +130,7 @@ def _first_approval(now: datetime) -> dict[str, str]:
 
 
 def _unavailable(memory: Memory) -> dict[str, str]:
-    return {tags.UNAVAILABLE_SIZES: unavailable_offerings.encode(memory)}
+    return {tags.UNAVAILABLE_SIZES: young_spot.tag_value(memory)}
 
 
 def _from_plan(plan: Plan) -> dict[str, str]:

@@ -160,6 +160,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
     if obstacle := slots.replacement_obstacle(context, one):
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
+    one = outdated.with_permitted_template(context, one)
     if context.observed.costs and one.action is Action.REPLACE:
         one = _within_cost(context, one)
     elif context.observed.costs and one.reason in _PLANNED_RESTARTS:

@@ -175,6 +175,24 @@ def expires_at(member: Member, days: int) -> datetime | None:
     return created + timedelta(days=days) * (1 - _EXPIRY_SPREAD * share) if created else None
 
 
+def with_permitted_template(context: PlanningContext, candidate: Candidate) -> Candidate:
+    """Forbid a replacement for whose successor no template is permitted. Azure evicts a VM whether or not it has one."""
+    member = candidate.member
+    if candidate.action is not Action.REPLACE or candidate.is_imminent:
+        return candidate
+    missing = sources.successor_obstacle(context, member)
+    if missing is None:
+        return candidate
+    has_begun = candidate.has_begun(present_records(context).get(member.name))
+    waits_anyway = candidate.effect is not Effect.NONE and not has_begun
+    has_successor = any(
+        other.instance.tags.get(REPLACES) == member.name for other in context.by_phase.active
+    )
+    if waits_anyway or has_successor:
+        return candidate
+    return candidate.hindered(missing, Effect.FORBIDS, needs_person=missing.until is None)
+
+
 def after_rollout(context: PlanningContext, candidate: Candidate) -> Candidate:
     """Delay a replacement that can wait while the template of its pool is not proven, or its rollouts are paused."""
     progress = advance.advance(context).get(context.pools[candidate.member.name].name)

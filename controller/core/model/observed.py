@@ -119,6 +119,18 @@ class UnavailableOffering:
 
 
 @dataclass(frozen=True, slots=True)
+class YoungSpotVm:
+    """A Spot VM in its first hour that an eviction would delete. ``is_deleted``: Evenkeel deletes it."""
+
+    serial: int
+    place: str | None
+    size: str
+    within: str
+    created_at: datetime
+    is_deleted: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class FailedDelete:
     """A VM whose deletion Azure accepted and then failed ``failures`` times. It is requested again at ``until``."""
 
@@ -208,6 +220,7 @@ class Memory:
         overshoot_frozen: Whether creations are stopped because too many of them failed.
         deleting_since: When each VM that is being deleted was first observed as such.
         half_open: Refusals that have expired. A single creation tries each of them before others do.
+        young_spot: Spot VMs whose disappearance would count as a failed creation.
         orphans_searched_at: When orphaned resources were last searched for.
         members: Managed VMs at the last observation; None before the first one.
         epoch: Number of the clock in use. It increases when the process adopts another time of day.
@@ -268,6 +281,7 @@ class Memory:
     companions: CompanionMemory | None = field(default=None, repr=False)
     scaling: ScalingMemory = field(default=ScalingMemory(), compare=False)
     cleaned_up: frozenset[str] = frozenset()
+    young_spot: tuple[YoungSpotVm, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,8 +47,8 @@ _LETTERS = {
     AllocationFailure.QUOTA: "Q",
     AllocationFailure.OTHER: "X",
 }
-_EVICTED, _EVICTED_LETTER = "Evicted", "E"
-_CODES = {letter: one.value for one, letter in _LETTERS.items()} | {_EVICTED_LETTER: _EVICTED}
+EVICTED, _EVICTED_LETTER = "Evicted", "E"
+_CODES = {letter: one.value for one, letter in _LETTERS.items()} | {_EVICTED_LETTER: EVICTED}
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,7 +206,7 @@ def learn_from_failures(memory: Memory, observed: Observed, now: datetime) -> Me
     half_open = tuple(
         one
         for one in known.half_open
-        if one.code == _EVICTED or not _is_available_again(one, observed)
+        if one.code == EVICTED or not _is_available_again(one, observed)
     )
     return replace(known, half_open=half_open)
 
@@ -233,12 +233,12 @@ def _failed_creation(member: Member, now: datetime) -> FailedCreation | None:
     elif phase is Phase.HUNG and created:
         code, failed_at = "ProvisioningTimedOut", created + CREATION_TIMEOUT
     elif phase is Phase.EVICTED and created and now - created <= EARLY_EVICTION:
-        code, failed_at = _EVICTED, now
+        code, failed_at = EVICTED, now
     if not code:
         return None
     return FailedCreation(
         code=code,
-        zone=_place_of_member(member),
+        zone=place_of_member(member),
         size=found.size,
         priority=found.priority,
         template=member.fingerprint,
@@ -248,8 +248,8 @@ def _failed_creation(member: Member, now: datetime) -> FailedCreation | None:
     )
 
 
-def _place_of_member(member: Member) -> str | None:
-    """The place that was requested for a VM. Azure also shows fault domains that it chose itself."""
+def place_of_member(member: Member) -> str | None:
+    """Return the place that was requested for a VM. Azure also shows fault domains that it chose itself."""
     return place_of(member.instance.zone, member.instance.tags.get(PLACE) or None)
 
 
@@ -306,7 +306,7 @@ def _trials(one: UnavailableOffering, observed: Observed) -> Iterator[Member]:
         if recent and applies_to(
             one,
             observed.catalog,
-            zone=_place_of_member(member),
+            zone=place_of_member(member),
             size=found.size,
             priority=found.priority,
             template=member.fingerprint,
@@ -383,7 +383,7 @@ def encode(memory: Memory) -> str:
         piece = "/".join(
             (
                 one.zone or "*",
-                _short(one.size),
+                short_size(one.size),
                 (one.priority or "*")[0],
                 _format_refusal(one),
                 format(int(one.until.timestamp()), "x"),
@@ -399,13 +399,19 @@ def encode(memory: Memory) -> str:
 
 def _format_refusal(one: UnavailableOffering) -> str:
     failures = str(one.failures) if one.failures > 1 else ""
-    letter = _EVICTED_LETTER if one.code == _EVICTED else _LETTERS[allocation_failure(one.code)]
+    letter = _EVICTED_LETTER if one.code == EVICTED else _LETTERS[allocation_failure(one.code)]
     return letter + failures + ("+" if one.includes_larger else "")
 
 
-def _short(size: str) -> str:
+def short_size(size: str) -> str:
+    """Return the name of a size as it is stored."""
     prefix = "standard_"
     return size[len(prefix) :] if size.lower().startswith(prefix) else size
+
+
+def full_size(short: str) -> str:
+    """Return Azure's name of a stored size."""
+    return short if short.lower().startswith("basic_") else f"Standard_{short}"
 
 
 def decode(value: str | None, now: datetime) -> tuple[UnavailableOffering, ...]:
@@ -428,7 +434,7 @@ def _decode_one(piece: str) -> UnavailableOffering | None:
         return None
     return UnavailableOffering(
         zone=None if zone == "*" else zone,
-        size=size if size.lower().startswith("basic_") else f"Standard_{size}",
+        size=full_size(size),
         priority=priorities[priority],
         until=until,
         code=_CODES.get(code[:1], AllocationFailure.OTHER.value),

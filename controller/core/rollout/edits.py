@@ -160,7 +160,8 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
         one for one in members.active(context, pool) if context.health[one.name] is Answer.YES
     ]
     found: Counter[str] = Counter()
-    for version in context.observed.versions:
+    tagged = filter(None, [versions.find_in_tags(serving, pool.sizes, progress.good)])
+    for version in (*tagged, *context.observed.versions):
         recorded = (
             one for one in (progress.target, progress.good) if versions.has_digest(version, one)
         )

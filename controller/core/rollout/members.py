@@ -58,6 +58,18 @@ def good_version(context: PlanningContext, progress: Progress) -> PoolVersion | 
     )
 
 
+def proven_version(context: PlanningContext, pool: Pool, progress: Progress) -> PoolVersion | None:
+    """Return the last proven template and sizes to compare VMs with. If they are not stored, the tags of the VMs tell them."""
+    if stored := good_version(context, progress):
+        return stored
+    present = active(context, pool)
+    if tagged := versions.find_in_tags(present, pool.sizes, progress.good):
+        return tagged
+    # The digest includes sizes that no VM has. Most VMs that the rollout has not reached have the proven template.
+    unreached = [member for member in present if is_outdated(pool, member)]
+    return next(versions.in_tags(unreached, pool.sizes), None)
+
+
 def wanted_version(context: PlanningContext, pool: Pool, progress: Progress) -> PoolVersion | None:
     """Return the template and sizes that all VMs of a pool should have; None if a rollback does not know them."""
     if progress.state is State.ROLLED_BACK:
@@ -138,10 +150,10 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
     """Return the VMs of a pool that surely have the template and sizes that they should have."""
 
     def find(facts: PlanningContext) -> Sequence[Member]:
-        wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
+        wanted = wanted_version(facts, pool, progress) or proven_version(facts, pool, progress)
         return [
             member
-            for member in members
+            for member in active(facts, pool)
             if wanted
             and is_updated(wanted, member, progress.oldest)
             and not _has_other_image(member, progress)

@@ -160,6 +160,7 @@ def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) 
     )
     if (
         obstacle
+        and not sources.has_earlier(context, pool)
         and members.outdated(context, pool, progress)
         and not context.observed.versions_error
     ):
@@ -168,7 +169,12 @@ def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) 
             if obstacle is Pause.TEMPLATE_UNKNOWN
             else "has an image that no longer exists"
         )
-        yield f"the earlier template{where} {why}: all new VMs get the new one, and a failure pauses the rollout"
+        result = (
+            "no VM is created until the rollout may begin"
+            if progress.waits
+            else "all new VMs get the new one, and a failure pauses the rollout"
+        )
+        yield f"the earlier template{where} {why}: {result}"
 
 
 def _missing_versions(context: PlanningContext) -> Iterator[str]:

@@ -1,6 +1,7 @@
 """Which template new VMs get: that of the spec as far as the step of the rollout allows, otherwise the last proven one.
 
-This applies to all new VMs, also to those of a scale-out and to replacements of evicted ones.
+This applies to all new VMs, also to those of a scale-out and to replacements of evicted ones. If the last proven template
+cannot be used, that of the spec stands in, unless it has failed or its wave still waits. Then no VM is created, and none is replaced.
 """
 
 from __future__ import annotations
@@ -12,10 +13,11 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import Source
 from controller.core.cost.planning import refuses_successors
 from controller.core.disruption import windows
+from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import suspension
-from controller.core.rollout import advance, failures, members, steps, versions
+from controller.core.rollout import advance, failures, members, steps, versions, wave_turn
 from controller.core.rollout.progress import State
 from controller.spec.values import Process
 
@@ -24,8 +26,12 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
     from controller.core.rollout.progress import Progress
-    from controller.spec.values import Pool, Template
+    from controller.spec.values import Pool, PoolVersion, Template
+
+_CHECK_TIME = 2 * wave_turn.WRITE_TIME
+"""By then the other fleets have been read again."""
 
 
 def choose_sources(context: PlanningContext, draft: PlanDraft) -> None:
@@ -50,9 +56,57 @@ def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str
 def has_earlier(context: PlanningContext, pool: Pool) -> bool:
     """Whether new VMs of a pool can get the last proven template and sizes."""
     progress = advance.advance(context).get(pool.name)
-    if progress is None or members.good_version(context, progress) is None:
-        return False
-    return progress.state is State.ROLLED_BACK or not failures.rollback_obstacle(context, progress)
+    return progress is not None and _earlier(context, progress) is not None
+
+
+def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
+    """Say why no template is permitted for the successor of a VM; None if one is."""
+    pool = context.pools[member.name]
+    missing, progress = missing_template(context, pool), advance.advance(context).get(pool.name)
+    if missing or progress is None or not _is_unread(context, progress):
+        return missing
+    is_step_full = _allowed(context, pool, progress, (member.name,)) == 0
+    return unknown_template(context) if is_step_full else None
+
+
+def missing_template(context: PlanningContext, pool: Pool) -> Blocked | None:
+    """Say that the template of the spec has failed or waits, and that the earlier one cannot be used; otherwise None."""
+    progress = advance.advance(context).get(pool.name)
+    if progress is None or not _is_withheld(progress) or _earlier(context, progress):
+        return None
+    if progress.waits is wave_turn.CHECKING and not progress.has_failed:
+        return replace(progress.waits, until=tag_values.next_minute(context.now) + _CHECK_TIME)
+    is_known = members.good_version(context, progress) is not None
+    lack = "has an image that no longer exists" if is_known else _why_unknown(context)
+    other = (
+        "has failed or was undone; undo the edit in the spec"
+        if progress.has_failed
+        else "waits for other fleets; undo the edit, or run `evenkeel rollout promote`"
+    )
+    words = f"the earlier template {lack}, and that of the spec {other}"
+    return Blocked(Prevented.TEMPLATE_UNKNOWN, words)
+
+
+def _is_withheld(progress: Progress) -> bool:
+    """Whether no new VM may get the template of the spec."""
+    if progress.state is State.ROLLED_BACK:
+        return True
+    return progress.has_earlier and (progress.has_failed or progress.waits is not None)
+
+
+def _is_unread(context: PlanningContext, progress: Progress) -> bool:
+    """Whether the last proven template may be in a store that does not answer."""
+    return bool(context.observed.versions_error) and not members.good_version(context, progress)
+
+
+def _earlier(context: PlanningContext, progress: Progress) -> PoolVersion | None:
+    """Return the last proven template and sizes, if VMs can be created from them."""
+    good = members.good_version(context, progress)
+    if good is None or failures.rollback_obstacle(context, progress) is None:
+        return good
+    # The version of its image is gone. `latest` may stand in, unless a new version is what has failed or waits.
+    takes_latest = versions.is_floating(good.template) and not progress.changes_image
+    return good if takes_latest and _is_withheld(progress) else None
 
 
 def _proven(context: PlanningContext, pool: Pool, progress: Progress) -> frozenset[str]:
@@ -66,27 +120,20 @@ def _source(
     context: PlanningContext, pool: Pool, progress: Progress, leaving: Collection[str]
 ) -> Source:
     only_spec = Source(existing_version(context, pool.template, progress.image))
-    is_rollback = progress.state is State.ROLLED_BACK
-    allowed = 0 if is_rollback else _allowed(context, pool, progress, leaving)
+    allowed = 0 if _is_withheld(progress) else _allowed(context, pool, progress, leaving)
     if allowed is None:
         return only_spec
-    good = members.good_version(context, progress)
-    if good is None:
-        if not is_rollback and not context.observed.versions_error:
-            return only_spec
-        return replace(only_spec, allowed=allowed, blocked=unknown_template(context))
-    if not is_rollback and failures.rollback_obstacle(context, progress):
-        return only_spec
-    return replace(
-        only_spec,
-        allowed=allowed,
-        earlier=good,
-        earlier_image_version=existing_version(context, good.template, progress.good_image),
-        prefers_earlier=is_rollback
-        or progress.has_failed
-        or progress.waits is not None
-        or _has_too_many(context, pool, progress),
-    )
+    prefers_earlier = _is_withheld(progress) or _has_too_many(context, pool, progress)
+    kept = members.proven_version(context, pool, progress) if prefers_earlier else None
+    limited = replace(only_spec, allowed=allowed, kept=kept)
+    if earlier := _earlier(context, progress):
+        image_version = existing_version(context, earlier.template, progress.good_image)
+        return replace(limited, earlier=earlier, earlier_image_version=image_version)
+    if missing := missing_template(context, pool):
+        return replace(limited, blocked=missing)
+    if _is_unread(context, progress):
+        return replace(limited, blocked=unknown_template(context))
+    return replace(only_spec, kept=kept)
 
 
 def _has_too_many(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
@@ -106,7 +153,7 @@ def _allowed(
     if progress.state is State.IDLE:
         is_known = members.good_version(context, progress) is not None
         return 0 if is_known and members.outdated(context, pool, progress) else None
-    if progress.has_failed or progress.waits or _costs_too_much(context, pool):
+    if _costs_too_much(context, pool):
         return 0
     # An empty pool is filled with the new template, or nearly all VMs would have to be replaced at once.
     if not members.outdated(context, pool, progress) and not progress.pause:
@@ -149,6 +196,11 @@ def existing_version(context: PlanningContext, template: Template, version: str)
 
 def unknown_template(context: PlanningContext) -> Blocked:
     """Say that the last proven template is needed and unknown."""
+    remedy = "" if context.observed.versions_error else "; undo the edit in the spec"
+    words = f"the earlier template {_why_unknown(context)}{remedy}"
+    return Blocked(Prevented.TEMPLATE_UNKNOWN, words)
+
+
+def _why_unknown(context: PlanningContext) -> str:
     error = context.observed.versions_error
-    why = f"cannot be read: {error}" if error else "is not stored here; undo the edit in the spec"
-    return Blocked(Prevented.TEMPLATE_UNKNOWN, f"the earlier template {why}")
+    return f"cannot be read: {error}" if error else "is not stored here"

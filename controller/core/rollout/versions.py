@@ -5,20 +5,21 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import created_from
 from controller.core.rollout.progress import read_progress
-from controller.spec.values import PoolVersion
+from controller.spec.values import PoolVersion, Template
 from providers.documents import mapping_in
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator, Sequence
 
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Create
-    from controller.spec.values import Fleet, Pool, Template
+    from controller.spec.values import Fleet, Pool, SizeChoice
     from providers.base import Document
 
 CHANGING = ">"
@@ -58,6 +59,27 @@ def find_version(versions: Iterable[PoolVersion], digest: str) -> PoolVersion | 
 def find_template(versions: Iterable[PoolVersion], fingerprint: str | None) -> Template | None:
     """Return the template with a fingerprint; None if it is unknown."""
     return next((one.template for one in versions if created_from(one.template, fingerprint)), None)
+
+
+def in_tags(members: Sequence[Member], sizes: Sequence[SizeChoice]) -> Iterator[PoolVersion]:
+    """Yield the templates that the tags of VMs name, the most common first, each with the sizes that these VMs have.
+
+    The templates have no content: VMs can be compared with them, but not be created from them. ``sizes`` are those of the spec.
+    """
+    counts = Counter(member.fingerprint for member in members if not member.adopted)
+    for fingerprint, _ in counts.most_common():
+        if fingerprint and CHANGING not in fingerprint:
+            names = {vm.instance.size for vm in members if vm.fingerprint == fingerprint}
+            used = tuple(replace(sizes[0], name=name) for name in sorted(names))
+            yield PoolVersion(Template({}, fingerprint), used)
+
+
+def find_in_tags(
+    members: Sequence[Member], sizes: tuple[SizeChoice, ...], digest: str
+) -> PoolVersion | None:
+    """Return the template of ``in_tags`` that has a digest, with the sizes of the spec or those of its VMs; None if none has."""
+    tagged = list(in_tags(members, sizes))
+    return find_version((*(replace(version, sizes=sizes) for version in tagged), *tagged), digest)
 
 
 def fingerprints_of(member: Member) -> list[str]:

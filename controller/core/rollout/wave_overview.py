@@ -51,18 +51,22 @@ class FleetRolloutState:
 
 @dataclass(frozen=True)
 class Overview:
-    """All fleets with rollouts, as they were no earlier than at ``read_at``."""
+    """All fleets with rollouts, as they were no earlier than at ``read_at``.
+
+    ``invalid`` names the specs that are invalid or unreadable, and of which no valid version is known.
+    """
 
     policy: Policy
     read_at: datetime
     fleet_states: tuple[FleetRolloutState, ...]
+    invalid: tuple[str, ...] = ()
     _answers: dict[object, Blocked | None] = field(default_factory=dict, repr=False, compare=False)
 
     def edit_obstacle(self, wave: int) -> Blocked | None:
         """Return the first earlier wave that is not complete."""
         if wave not in self._answers:
             self._answers[wave] = next(filter(None, map(self._incomplete, range(wave))), None)
-        return self._answers[wave]
+        return self._answers[wave] or self._unknown_before(wave)
 
     def image_obstacle(self, wave: int, image: str, version: str) -> Blocked | None:
         """Return the first earlier wave whose fleets follow an image and have not proven a version."""
@@ -70,7 +74,15 @@ class Overview:
         if key not in self._answers:
             found = (self._unproven(one, image, version) for one in range(wave))
             self._answers[key] = next(filter(None, found), None)
-        return self._answers[key]
+        return self._answers[key] or self._unknown_before(wave)
+
+    def _unknown_before(self, wave: int) -> Blocked | None:
+        """The labels of an invalid spec cannot be trusted, so its fleet may be in the first wave."""
+        if not (wave and self.invalid):
+            return None
+        files = _some(list(self.invalid))
+        words = f"a spec that may be of an earlier wave is invalid or unreadable ({files})"
+        return Blocked(Prevented.WAVE, words)
 
     def limit_obstacle(self, fleet: Fleet, queued_at: datetime) -> Blocked | None:
         """Return that too many fleets roll out, or have waited longer than this one."""
@@ -163,13 +175,15 @@ def is_edited(fleet: Fleet, progress: Mapping[str, Progress]) -> bool:
 
 
 def build_overview(
-    policy: Policy, found: Iterable[tuple[Fleet, Mapping[str, str] | None]], read_at: datetime
+    policy: Policy,
+    found: Iterable[tuple[Fleet, Mapping[str, str] | None]],
+    read_at: datetime,
+    invalid: Iterable[str] = (),
 ) -> Overview:
     """Return the overview of fleets with the tags of their scale sets; None for those that could not be read."""
     fleet_states = (_fleet_state(policy, fleet, tags, read_at) for fleet, tags in found)
-    return Overview(
-        policy, read_at, tuple(sorted(fleet_states, key=lambda state: state.fleet.title))
-    )
+    ordered = sorted(fleet_states, key=lambda state: state.fleet.title)
+    return Overview(policy, read_at, tuple(ordered), tuple(sorted(set(invalid))))
 
 
 def _fleet_state(

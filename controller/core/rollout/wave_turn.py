@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 WRITE_TIME = timedelta(seconds=30)
 """How long after the time in its record another fleet may still be writing it."""
 
-_CHECKING = Blocked(Prevented.WAVE, "it starts when the rollouts of the other fleets were checked")
+CHECKING = Blocked(Prevented.WAVE, "it starts when the rollouts of the other fleets were checked")
 _UNCONFIGURED = Blocked(
     Prevented.WAVE,
     "it waits for other fleets; the config file of this command has no waves or maxFleetsRolling",
@@ -118,13 +118,13 @@ def _obstacle(
     if stop := _stop(context, waiting):
         return stop, None
     if wave and not _is_read_after(overview, record.since):
-        return _CHECKING, None
+        return CHECKING, None
     if waves.policy.max_rolling is None or record.is_rolling:
         return None, None
     queued_at = record.queued_at or tag_values.next_minute(context.now)
     found = overview.limit_obstacle(context.fleet, queued_at) if overview else None
     is_sure = record.queued_at is not None and _is_read_after(overview, queued_at)
-    return found or (None if is_sure else _CHECKING), queued_at
+    return found or (None if is_sure else CHECKING), queued_at
 
 
 def _is_read_after(overview: OtherRollouts | None, moment: datetime | None) -> bool:

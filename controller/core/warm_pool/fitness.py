@@ -12,7 +12,7 @@ from controller.core.model.availability import CREATION_TIMEOUT, Answer
 from controller.core.model.serials import serial_of
 from controller.core.protection.deletion_blockers import hold_of
 from controller.core.protection.locks import read_only_lock
-from controller.core.rollout import advance, members
+from controller.core.rollout import advance, members, sources
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.progress import State
 from controller.core.warm_pool import record
@@ -72,9 +72,8 @@ def _is_current(context: PlanningContext, pool: Pool, member: Member) -> bool:
     if source is None or source.allowed is None:
         return not members.is_outdated(pool, member, progress.oldest if progress else 0)
     if source.earlier is None:
-        # The proven template is unknown, so only the one that has failed is ruled out.
-        is_rollback = progress is not None and progress.state is State.ROLLED_BACK
-        return not (is_rollback and members.is_updated(pool, member))
+        # The proven template is unknown, so only one that has failed or waits is ruled out.
+        return not (sources.missing_template(context, pool) and members.is_updated(pool, member))
     return not members.is_outdated(source.earlier, member)
 
 

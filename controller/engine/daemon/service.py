@@ -277,6 +277,9 @@ class Service:
         clock = composition.clock
         retry_after = RetryAfterTimes(clock, monotonic=clock)
         budgets = ReadBudgets(clock, settings.resync_seconds)
+        waves = composition.services.waves
+        if waves is not None:
+            waves = replace(waves, invalid=self._unknown_specs)
         return Dependencies(
             provider=composition.provider,
             wrap_provider=self._wrap_provider(),
@@ -304,7 +307,7 @@ class Service:
             controller=settings.controller,
             watch=settings.watch,
             descends=self._descends,
-            services=replace(composition.services, samples=self._sampler),
+            services=replace(composition.services, samples=self._sampler, waves=waves),
         )
 
     def _around_sampler(self) -> Surroundings:
@@ -330,6 +333,9 @@ class Service:
 
     async def _descends(self, spec: AcceptedSpec, older: str) -> bool:
         return self._watcher is not None and await self._watcher.descends(spec, older)
+
+    def _unknown_specs(self) -> tuple[str, ...]:
+        return self._watcher.unknown_specs if self._watcher else ()
 
     def _sourced_fleets(self) -> Iterator[SourcedFleet]:
         for one in self.store.view().fleets:

@@ -22,6 +22,7 @@ from controller.core.acceptance.acceptance import (
     accept,
     key_of,
 )
+from controller.core.acceptance.accepted_specs import unknown_specs
 from controller.engine.daemon.last_good_specs import texts_of
 from controller.engine.system.clock import sleep_unless
 from controller.engine.system.host import HOST
@@ -152,6 +153,12 @@ class SpecWatcher:
         for watched in self._watched:
             found += (watched.warning, watched.watch.problem)
         return tuple(one for one in found if one)
+
+    @property
+    def unknown_specs(self) -> tuple[str, ...]:
+        """The sources, files and fleets that may have a spec of which no valid version is known."""
+        readings = (watched.reading for watched in self._watched if watched.reading is not None)
+        return tuple(unknown_specs(self.accepted, readings))
 
     @property
     def is_behind(self) -> bool:

@@ -17,7 +17,7 @@ from controller.core.disruption import reads
 from controller.core.lifecycle import unlisted
 from controller.core.migration.record import read_record
 from controller.core.migration.state import needs_old_set
-from controller.core.model import tags, unavailable_offerings
+from controller.core.model import tags, unavailable_offerings, young_spot
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
@@ -71,6 +71,14 @@ async def read_notices(context: PassContext, observation: FleetObservation) -> F
     return replace(observation, observed=replace(observation.observed, notices=notices))
 
 
+async def read_evictions(context: PassContext, observation: FleetObservation) -> FleetObservation:
+    """Add to the memory which young Spot VMs exist, and which have disappeared. It sends no request."""
+    memory = young_spot.after_observation(
+        observation.memory, observation.observed, observation.fleet.count, context.clock.now
+    )
+    return replace(observation, memory=memory)
+
+
 READERS = (
     Reader("earlier templates", read_templates),
     Reader("eviction notices", read_notices),
@@ -78,6 +86,7 @@ READERS = (
     Reader("gone VMs", read_gone, lambda fleet: bool(fleet.gone_hooks)),
     # From here on, the replicas of the fleet are the counts in force.
     Reader("counts", read_counts),
+    Reader("evictions", read_evictions),
     Reader("images", read_images, lambda fleet: fleet.update.rolling),
     Reader("image versions", read_image_versions, lambda fleet: bool(fleet.update.image)),
     Reader("waves", read_waves),

@@ -59,12 +59,17 @@ class Planned(Protocol):
 
 @dataclass(slots=True)
 class WaveReader:
-    """The waves of one process. ``loaded`` returns the specs that a command has read, also those that it does not plan."""
+    """The waves of one process.
+
+    ``loaded`` returns the specs that a command has read, also those that it does not plan. ``invalid`` names the invalid or
+    unreadable specs of which no valid version is known.
+    """
 
     policy: Policy
     provider: Provider
     clock: Clock
     loaded: Callable[[], Iterable[Fleet]] = tuple
+    invalid: Callable[[], Iterable[str]] = tuple
     _overview: Overview | None = None
     _source: object = None
     _locks: dict[asyncio.AbstractEventLoop, asyncio.Lock] = field(default_factory=dict)
@@ -94,7 +99,7 @@ class WaveReader:
         return replace(observed, waves=Waves(self.policy, known))
 
     async def _read(self, known: Iterable[Fleet]) -> Overview:
-        started = self.clock.now
+        started, invalid = self.clock.now, tuple(self.invalid())
         fleets = [
             one for one in {one.ref.id.lower(): one for one in known}.values() if takes_part(one)
         ]
@@ -108,7 +113,7 @@ class WaveReader:
                 return await self._by_name(fleet)
 
         found: Sequence[Mapping[str, str] | None] = await asyncio.gather(*map(tags_of, fleets))
-        return build_overview(self.policy, zip(fleets, found, strict=True), started)
+        return build_overview(self.policy, zip(fleets, found, strict=True), started, invalid)
 
     async def _listed(self, subscriptions: set[str]) -> dict[str, Mapping[str, str]]:
         """Return the tags of the scale sets that can be listed, by ARM id. The others are read one by one."""
