@@ -47,7 +47,7 @@ from controller.core.protection import admission, takeover
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
-from controller.core.scaling import above_limit, idle_workers, scaling
+from controller.core.scaling import above_limit, claims, idle_workers, kept_quota, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
 from controller.core.warm_pool import deallocation, starting
@@ -168,6 +168,14 @@ def _scale_pools(context: PlanningContext, draft: PlanDraft) -> None:
     naming.add_creations(context, draft)
 
 
+def _find_room(context: PlanningContext, draft: PlanDraft) -> None:
+    context = starting.with_started(context, draft)
+    counted = [member for member in _counted(context, draft) if member.name not in context.lost]
+    if not failed_instances.start_held_vms(context, draft, counted):
+        creatable = partial(scaling.creatable, context, counted)
+        draft.giving_way = claims.giving_way(context, draft, creatable)
+
+
 def _continue_disruptions(context: PlanningContext, draft: PlanDraft) -> None:
     outcomes = Outcomes(context, draft)
     replacement.advance_work(outcomes, draft.active)
@@ -237,13 +245,11 @@ PHASES = (
         zone_loss.finish,
         applies=zone_loss.applies,
     ),
+    # After scaling: it needs the creations that are blocked.
+    PlanPhase("find room for blocked creations", Mode.NORMAL, _find_room),
     # --- Work on single VMs ---
     # After scaling: VMs that the scale-in deletes do not count as serving, and get no other work.
     PlanPhase("continue replacements, repairs and restarts", Mode.NORMAL, _continue_disruptions),
-    # After scaling: it adds advice to the blocked creations.
-    PlanPhase(
-        "explain that held VMs use up the room", Mode.NORMAL, failed_instances.explain_lack_of_room
-    ),
     # These three come after scaling and replacements, so that they tag no VM which those delete.
     PlanPhase("end the holds of VMs that run again", Mode.NORMAL, failed_instances.end_holds),
     PlanPhase(
@@ -279,6 +285,8 @@ PHASES = (
     # --- What follows from the steps so far ---
     # After failed VMs and repairs: it gets what they leave of the limit on deletions that no spec asks for.
     PlanPhase("delete orphaned resources", Mode.NORMAL, orphan_deletion.plan_cleanup),
+    # After replacements: it records the VMs that they delete first.
+    PlanPhase("keep quota for successors", Mode.NORMAL, kept_quota.update_record),
     # After scaling: the record includes the VMs that are created or started.
     PlanPhase(
         "record what the cost limits allow",

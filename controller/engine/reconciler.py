@@ -27,7 +27,7 @@ from controller.core.status.problems import with_problems
 from controller.engine.execute.outcome import ExecutionContext
 from controller.engine.execute.steps import execute
 from controller.engine.hooks.waiting import releasing
-from controller.engine.observe import confirmations, protected_members
+from controller.engine.observe import confirmations, kept_quota, protected_members
 from controller.engine.observe.autoscale import seconds_to_next_change
 from controller.engine.observe.cost import keeper_for
 from controller.engine.observe.fleet import observe
@@ -76,6 +76,8 @@ class Confirmation:
 
 
 CONFIRMATIONS = (
+    # First, because it changes which VMs are created and replaced.
+    Confirmation(kept_quota.needs_kept_quota, kept_quota.read_kept_quota),
     # Deletions need an approval if they are large together with those of other fleets.
     Confirmation(confirmations.needs_removals, confirmations.read_removals),
     # A scale set that seems to be missing may exist in another resource group.
@@ -127,6 +129,8 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
         report = await apply_plan(
             fleet, report, provider, clock, wrap_provider=wrap_provider, services=services
         )
+        if others and report.observed and report.plan:
+            others.add_plan(fleet, report.observed, report.plan)
     report = await attempt(read_warnings(context, fleet, report), report, clock)
     return with_prices(report, fleet, services.prices)
 

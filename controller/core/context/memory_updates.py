@@ -11,6 +11,7 @@ from controller.core.disruption.disruption_records import is_busy, records_by_na
 from controller.core.model import young_spot
 from controller.core.model.availability import Answer, classify, serves
 from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     names = {one.name for one in observed.owned} if memory.tagged else set()
     records = records_by_name(observed) if memory.hook_answers else {}
     return replace(
-        memory,
+        proven_surge.remember(memory, observed, now),
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         failed_requests=tuple(

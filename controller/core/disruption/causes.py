@@ -16,9 +16,10 @@ from controller.core.disruption import (
     repair,
     requests,
     slots,
+    successor,
     windows,
 )
-from controller.core.disruption.budget import restarts_with_substitute
+from controller.core.disruption.budget import budget_of, restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.spot_notices import find_noticed
 from controller.core.model.availability import Answer, Phase, classify
@@ -158,9 +159,13 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     if one.has_begun(record) and record and record.acted_at and one.action is not Action.UPDATE:
         return one
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
-    if obstacle := slots.replacement_obstacle(context, one):
+    obstacle = slots.replacement_obstacle(context, one) or successor.obstacle_to_marking(
+        context, one
+    )
+    if obstacle:
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
     one = outdated.with_permitted_template(context, one)
+    one = one.hindered(_lacking_helper(context, one), Effect.FORBIDS, needs_person=True)
     if context.observed.costs and one.action is Action.REPLACE:
         one = _within_cost(context, one)
     elif context.observed.costs and one.reason in _PLANNED_RESTARTS:
@@ -176,6 +181,16 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         if one.member.instance.power_state is PowerState.UNKNOWN and _has_run(context, one):
             one = one.hindered(_UNSEEN, Effect.HALTS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _lacking_helper(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """Return why a planned restart gets no helper VM, if the pool cannot do without one."""
+    if one.reason not in _PLANNED_RESTARTS or not restarts_with_substitute(context.fleet):
+        return None
+    pool = context.pools[one.member.name]
+    budget = budget_of(context.fleet, pool)
+    may_lack_one = pool.count > 1 and (budget.missing or not budget.is_strict)
+    return None if may_lack_one else successor.helper_obstacle(context)
 
 
 def _with_room_for_substitute(context: PlanningContext, one: Candidate) -> Candidate:

@@ -310,16 +310,13 @@ def _missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence
     """Return how many VMs are taken out of service before others serve, because there is no room for these."""
     is_creating = any(placed.choices for _, placed in draft.placed) or context.by_phase.creating
     is_forbidden = context.fleet.quorum or context.fleet.update.max_unavailable is not None
-    # Warm VMs make room first.
-    if (
-        is_creating
-        or is_forbidden
-        or context.observed.warm
-        or not early_deletion.lacks_room(draft.blocked)
-    ):
+    if is_creating or is_forbidden or not early_deletion.lacks_room(draft.blocked):
+        return 0
+    has_begun = any(record.drained_at for record in context.disruption_records.values())
+    if draft.giving_way and not has_begun:
         return 0
     marked = [one for one in present if one.name in context.decisions.replacing]
     others = [one for one in present if one.name not in context.decisions.replacing]
-    if not scaling.makes_room(context, others, marked):
+    if not scaling.creatable(context, others, marked):
         return 0
     return max(1, context.fleet.count // early_deletion.ONE_IN)

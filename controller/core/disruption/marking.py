@@ -20,6 +20,7 @@ from controller.core.disruption.work import (
     needs_substitute,
 )
 from controller.core.model.reasons import Blocked, Reason
+from controller.core.placement import proven_surge
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -125,7 +126,10 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     surplus = Counter(context.pools[one.name].name for one in counted)
     surplus -= Counter({pool.name: pool.count for pool in fleet.pools})
     room: Counter[str | None] = Counter(
-        {one.name: budget_of(fleet, one).surge for one in fleet.pools}
+        {
+            pool.name: proven_surge.limit(context.memory, pool.name, budget_of(fleet, pool).surge)
+            for pool in fleet.pools
+        }
     )
     room[None] = fleet_budget(fleet).surge
     works = [

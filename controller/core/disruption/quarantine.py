@@ -81,6 +81,9 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
             kept += [entry] * (not entry.is_draining and context.now < entry.until + _LIST_LAG)
         elif entry.is_draining:
             kept += filter(None, [_after_drain(context, draft, entry, member)])
+        elif member.name in draft.giving_way and entry.until > context.now:
+            draft.notes.append(f"the quarantine of {member.name} ends: a new VM needs its room")
+            kept.append(replace(entry, until=context.now))
         else:
             kept.append(entry)
             # A time that this plan shortens counts only when the scale set shows it.

@@ -41,6 +41,7 @@ _OTHER_LISTS = (
     tags.IMAGES,
     tags.QUARANTINE,
     tags.COST,
+    tags.SUCCESSORS,
     tags.NAMING,
     tags.GONE,
 )

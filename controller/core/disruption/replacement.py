@@ -10,7 +10,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import actions, drain, marking
+from controller.core.disruption import actions, drain, marking, successor
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.floor import Floor
@@ -174,15 +174,19 @@ class _Advancer:
         if record.action is Action.START:
             return one.obstacle if one.effect is Effect.HALTS else None
         if is_committed(record):
-            return self._floor.shortage(work)
+            return self._floor.shortage(work) or self._no_successor(work)
         if one.effect is Effect.HALTS:
             return one.obstacle
         for_deletion = (
             self._deletion_obstacle if record.action is Action.REPLACE else lambda _: None
         )
         found = self._floor.shortage(work) or for_deletion(work) or self._floor.other_work(work)
+        found = found or self._no_successor(work)
         may_vote = self._context.health[one.member.name] is not Answer.NO
         return found or (self._leaving_voter if may_vote else None)
+
+    def _no_successor(self, work: Work) -> Blocked | None:
+        return successor.obstacle(self._context, work.candidate, self._leaving)
 
     def _deletion_obstacle(self, work: Work) -> Blocked | None:
         context, member = self._context, work.member
@@ -276,8 +280,8 @@ class _Advancer:
             outcomes.disruption_records[one.member.name] = None
             outcomes.draft.notes.append(f"{one.member.name} has failed, and is kept for analysis")
             return
-        successor = outcomes.successors.get(one.member.name)
-        why = one.why + (f"; {successor} replaces it" if successor else "")
+        new_vm = outcomes.successors.get(one.member.name)
+        why = one.why + (f"; {new_vm} replaces it" if new_vm else "")
         why += slot_words(self._context.fleet, one.member.instance)
         self.victims.setdefault(one.reason, []).append(Victim(one.member.name, why))
         outcomes.draft.deleted.append(one.member)

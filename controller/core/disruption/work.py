@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import successor
 from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.model import tags
 from controller.core.model.reasons import REPLACEMENTS, Reason
@@ -71,4 +72,5 @@ def needs_substitute(context: PlanningContext, reason: Reason | None, action: Ac
     if action is Action.REPLACE:
         return reason in REPLACEMENTS
     is_planned = reason in {Reason.OPERATION, Reason.MAINTENANCE}
-    return is_planned and restarts_with_substitute(context.fleet)
+    is_wanted = is_planned and restarts_with_substitute(context.fleet)
+    return is_wanted and successor.helper_obstacle(context) is None

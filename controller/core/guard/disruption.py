@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from controller.core.guard.proposal import Proposal
     from controller.core.model.observed import Member, Observed
-    from controller.core.model.steps import Plan
+    from controller.core.model.steps import Operate, Plan
     from controller.spec.values import Fleet
 
 _WITHOUT_RECORD = frozenset(
@@ -41,13 +41,23 @@ def check(proposal: Proposal) -> Iterator[str]:
             yield f"{name} would be replaced, but the scale set does not name it yet"
     for step in plan.operations:
         record = records.get(step.instance, "")
-        if not (record[:1].islower() and record[1:2] == "/"):
+        is_recorded = record[:1].islower() and record[1:2] == "/"
+        if not (is_recorded or _starts_held_vm(observed, step)):
             yield f"{step.instance} would get the request to {step.what}, but the scale set does not name it yet"
     for change in plan.traffic:
         if change.stops and "@" not in records.get(change.instance, ""):
             yield f"{change.instance} would be drained, but the scale set does not record that yet"
     if fleet.drain is not None:
         yield from _undrained(observed, plan, records)
+
+
+def _starts_held_vm(observed: Observed, step: Operate) -> bool:
+    """Whether a request starts a deallocated VM that Evenkeel itself holds. That takes nothing out of service."""
+    return step.action is Action.START and any(
+        vm.name == step.instance and vm.instance.power_state is PowerState.DEALLOCATED
+        for vm in observed.owned
+        if vm.hold and vm.hold.owner == "evenkeel"
+    )
 
 
 def _undrained(observed: Observed, plan: Plan, records: dict[str, str]) -> Iterator[str]:

@@ -7,7 +7,8 @@ in a domain where VMs that are provisioned have no power state either, and none 
 
 A VM that is certainly off is replaced even if it cannot be deleted yet, so that locks and limits cost no capacity. If
 all VMs of a fleet were deallocated at once, a person may have done that. They are replaced too, but get a hold for a
-day; if they are started again, the scale-in deletes their replacements.
+day; if they are started again, the scale-in deletes their replacements. Those that leave their replacements no room are
+started again.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
+from controller.core.context.memory_updates import failure_of
 from controller.core.model.availability import (
     CREATION_TIMEOUT,
     Answer,
@@ -29,15 +31,16 @@ from controller.core.model.availability import (
     surely_never_ran,
 )
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, Tag, Victim
+from controller.core.model.steps import Delete, Operate, Tag, Victim
 from controller.core.model.tags import HOLD
 from controller.core.protection import limits
 from controller.core.protection.locks import read_only_lock
-from controller.core.scaling import early_deletion, scaling
-from providers.base import PowerState, ProvisioningState
+from controller.core.scaling import scaling
+from controller.spec.values import Action
+from providers.base import PowerOperation, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
     from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
@@ -48,6 +51,8 @@ SWITCHED_OFF_TOGETHER = 3
 """If at least this many VMs are all that a fleet has, and all are deallocated, a person may have done that."""
 _OFF = frozenset({Phase.EVICTED, Phase.STOPPED, Phase.FAILED, Phase.FAILED_CREATE})
 HOLD_AFTER_SWITCH_OFF = timedelta(days=1)
+_NEXT_START = timedelta(minutes=5)
+"""A held VM that Azure could not start is tried again after this time."""
 _HOLDER = "evenkeel"
 """The owner in the holds of such VMs."""
 
@@ -119,35 +124,59 @@ def remove(context: PlanningContext) -> FailedRemoval:
     )
 
 
-def explain_lack_of_room(context: PlanningContext, draft: PlanDraft) -> None:
-    """Say what to do if VMs that were all deallocated at once use the room that their replacements need."""
-    if not context.decisions.undeleted_failures or not early_deletion.lacks_room(draft.blocked):
-        return
-    ends = dict(_ends_of_holds(context, draft))
-    held = [member for member in context.decisions.undeleted_failures if member.name in ends]
-    if not held or not scaling.makes_room(context, draft.active, held):
-        return
-    advice = (
-        f"the deallocated VMs use this room and are held until {max(ends.values()):%Y-%m-%d %H:%M} UTC: "
-        "start them, or delete them with `az vm delete` if you do not need their disks"
-    )
-    draft.blocked = [
-        replace(blocked, detail=f"{blocked.detail}; {advice}")
-        if early_deletion.lacks_room((blocked,))
-        else blocked
-        for blocked in draft.blocked
+def start_held_vms(context: PlanningContext, draft: PlanDraft, counted: Sequence[Member]) -> bool:
+    """Start evicted VMs that Evenkeel holds, as far as they use the room of their own replacements.
+
+    Return whether there are such VMs. The hold keeps their disks, so they cannot be deleted for that room.
+    """
+    held = [vm for vm in context.decisions.undeleted_failures if _is_held_by_us(context, vm)]
+    if not held:
+        return False
+    fitting = scaling.creatable(context, counted, ())
+    lacking = scaling.creatable(context, counted, held) - fitting
+    # A slot gets no other VM while its own exists, whatever room there is.
+    number = len(held) if lacking > 0 and context.fleet.identity else max(0, lacking)
+    why = "it was evicted, and uses the quota or address that its replacement would need"
+    for member in _missed(context, draft, counted, held)[:number]:
+        if _may_start(context, member):
+            request = PowerOperation.START
+            draft.add_step(
+                Operate(member.name, Action.START, "start", Reason.ALL_STOPPED, why, request)
+            )
+    return number > 0
+
+
+def _missed(
+    context: PlanningContext, draft: PlanDraft, counted: Sequence[Member], held: Sequence[Member]
+) -> list[Member]:
+    """Return as many held VMs of each pool as it lacks after this plan."""
+    present = Counter(context.pools[vm.name].name for vm in counted)
+    for pool, placed in draft.placed:
+        present[pool.name] += len(placed.choices)
+    return [
+        vm
+        for pool in context.fleet.pools
+        for vm in context.members_of(pool, held)[: max(0, pool.count - present[pool.name])]
     ]
 
 
-def _ends_of_holds(context: PlanningContext, draft: PlanDraft) -> Iterator[tuple[str, datetime]]:
-    """Yield the name of each deallocated VM that Evenkeel holds after this plan, and until when."""
-    for member in context.decisions.undeleted_failures:
-        until = member.hold.until if member.hold else None
-        if _has_our_hold(member) and until and until > context.now:
-            yield member.name, until
-    for step in draft.steps:
-        if isinstance(step, Tag) and step.tags.get(HOLD):
-            yield step.instance, _end_of_new_hold(context.now)
+def _is_held_by_us(context: PlanningContext, member: Member) -> bool:
+    until = member.hold.until if member.hold else None
+    is_deallocated = member.instance.power_state is PowerState.DEALLOCATED
+    return is_deallocated and _has_our_hold(member) and until is not None and until > context.now
+
+
+def _may_start(context: PlanningContext, member: Member) -> bool:
+    """Whether nobody else holds a VM, and its last start has not just failed."""
+    failure, request = (
+        member.instance.failure,
+        failure_of(context.memory, member.name, Action.START),
+    )
+    ends = [request.until, request.at + _NEXT_START] if request else []
+    ends += [failure.at + _NEXT_START] if failure and failure.at else []
+    is_held_by_spec = member.name.lower() in map(str.lower, context.fleet.holds)
+    lock = read_only_lock(context.fleet.ref.instance_id(member.name), context.observed.locks)
+    return not (is_held_by_spec or lock) and all(end <= context.now for end in ends)
 
 
 def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
@@ -217,7 +246,7 @@ def _end_of_new_hold(now: datetime) -> datetime:
 def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]:
     until = _end_of_new_hold(context.now)
     value = f"owner={_HOLDER};until={until.isoformat()};reason=all VMs were deallocated at once"
-    then = "and replaced if there is room; if it is started again, its replacement is deleted"
+    then = "and replaced, or started if there is no room; if it is started again, its replacement is deleted"
     if context.fleet.identity:
         value += ", and its slot waits: start or delete it"
         then = "and its slot gets no other VM before; start it, or delete it with `az vm delete`"

@@ -249,6 +249,7 @@ class Memory:
         answered_creates: Names of open serial numbers that this process reserved and whose requests were all
             answered, so that none can arrive late.
         scaling: What is needed to decide the counts of pools.
+        proven_surges: How many substitutes each pool had when Azure had no capacity for another, and when that was.
         answered_reservation: The time of the reservation on the scale set for which that is known.
     """
 
@@ -282,6 +283,7 @@ class Memory:
     scaling: ScalingMemory = field(default=ScalingMemory(), compare=False)
     cleaned_up: frozenset[str] = frozenset()
     young_spot: tuple[YoungSpotVm, ...] = ()
+    proven_surges: tuple[tuple[str, int, datetime], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -303,15 +303,7 @@ def _trials(one: UnavailableOffering, observed: Observed) -> Iterator[Member]:
     for member in observed.owned:
         found = member.instance
         recent = found.created_at is None or found.created_at >= one.until - _CLOCK_SKEW
-        if recent and applies_to(
-            one,
-            observed.catalog,
-            zone=place_of_member(member),
-            size=found.size,
-            priority=found.priority,
-            template=member.fingerprint,
-            within=within(found.document),
-        ):
+        if recent and covers(one, observed.catalog, member):
             yield member
 
 
@@ -353,6 +345,25 @@ def applies_to(
     outside = not one.within and not within.startswith(_RESERVED)
     same_place = same_place and (outside or one.within == within)
     return same_place and same_template and _applies_to_size(one, size, catalog)
+
+
+def covers(refusal: UnavailableOffering, catalog: Catalog | None, member: Member) -> bool:
+    """Whether a failure applies to VMs like this one."""
+    found = member.instance
+    return applies_to(
+        refusal,
+        catalog,
+        zone=place_of_member(member),
+        size=found.size,
+        priority=found.priority,
+        template=member.fingerprint,
+        within=within(found.document),
+    )
+
+
+def is_for_capacity(code: str) -> bool:
+    """Whether an error says that Azure has no host for a VM."""
+    return allocation_failure(code) not in {AllocationFailure.QUOTA, AllocationFailure.OTHER}
 
 
 def _applies_to_size(one: UnavailableOffering, size: str, catalog: Catalog | None) -> bool:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context.planning_context import count_active
-from controller.core.disruption.disruption_records import read_records
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import nat_ports
 from controller.core.protection.limits import is_observe_only
@@ -60,25 +59,22 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
         return None
     fleet = with_counts(fleet, observed)
     active = count_active(fleet, observed, now)
-    needs = [needs_of(pool) for pool in fleet.pools if active[pool.name] < pool.count]
-    # The VM of a slot is deleted before its successor is created.
-    if fleet.identity and (read_records(observed) or nat_ports.may_surge(fleet, observed)):
-        needs = [needs_of(pool) for pool in fleet.pools]
+    may_replace = nat_ports.may_surge(fleet, observed)
+    growing = [
+        pool
+        for pool in fleet.pools
+        if may_replace or active[pool.name] < pool.count or _fills_spare_subnets(pool)
+    ]
+    needs = [needs_of(pool) for pool in growing]
     subnets = dict.fromkeys(subnet for one in needs for subnet in one.subnets)
-    for pool in fleet.pools:
-        if pool.subnets[1:] and _may_create(fleet, observed, pool, active[pool.name]):
-            subnets |= dict.fromkeys(pool.subnets)
-            needs.append(needs_of(pool))
-    if nat_ports.may_surge(fleet, observed):
-        needs = [needs_of(pool) for pool in fleet.pools]
+    subnets |= dict.fromkeys(subnet for pool in growing for subnet in pool.subnets)
     pools = dict.fromkeys(pool for one in needs for pool in one.backend_pools)
     return NetworkQuestion(tuple(subnets), tuple(pools)) if subnets or pools else None
 
 
-def _may_create(fleet: Fleet, observed: Observed, pool: Pool, active: int) -> bool:
-    """Whether a pool may get a VM: a missing one, a substitute, or one for its warm pool."""
-    is_warm = pool.autoscale is not None and pool.autoscale.warm_members > 0
-    return active < pool.count or is_warm or nat_ports.may_surge(fleet, observed)
+def _fills_spare_subnets(pool: Pool) -> bool:
+    """Whether a pool may have to choose the subnet of a VM for its warm pool."""
+    return bool(pool.subnets[1:] and pool.autoscale and pool.autoscale.warm_members)
 
 
 def usable_spares(pool: Pool, facts: NetworkFacts) -> list[str]:

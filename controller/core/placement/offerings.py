@@ -267,6 +267,15 @@ def offers_all(catalog: Catalog, fleets: Iterable[Fleet]) -> bool:
     )
 
 
+def most_quota(pool: Pool, catalog: Catalog) -> Counter[str]:
+    """Return the most vCPUs that one new VM of a pool can need of each quota."""
+    needed: Counter[str] = Counter()
+    for facts in filter(None, (catalog.sizes.get(choice.name) for choice in pool.sizes)):
+        for priority in tuple(Priority) if pool.spot else (Priority.REGULAR,):
+            needed |= Counter(dict.fromkeys(_quotas(facts, priority), facts.vcpus))
+    return needed
+
+
 def half_open_block(choice: SizeChoice, one: UnavailableOffering) -> Blocked:
     """Return why a VM waits: one creation tries a refused size first."""
     where = unavailable_offerings.describe(one.zone)

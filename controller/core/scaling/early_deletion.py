@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
+    from controller.spec.values import Pool
 
 ONE_IN = 20
 _NO_ROOM = frozenset(
@@ -134,9 +135,17 @@ def without(context: PlanningContext, members: Sequence[Member]) -> PlanningCont
     observed = context.observed
     catalog = observed.catalog
     if catalog is not None:
-        # The template of a removed pool is unknown.
-        first = context.fleet.pools[0]
-        deleted = [(member, context.pools.get(member.name, first)) for member in members]
+        deleted = [(member, _as_built(context, member)) for member in members]
         catalog = catalog_after(catalog, deleted=deleted)
     left = tuple(member for member in observed.members if member.name not in names)
     return replace(context, observed=replace(observed, members=left, catalog=catalog))
+
+
+def _as_built(context: PlanningContext, member: Member) -> Pool:
+    """Return the pool of a VM with the template that it has: it frees no address of a subnet that only the spec names."""
+    pools = context.fleet.pools
+    # The template of a removed pool is unknown.
+    named = next((pool for pool in pools if pool.name == member.pool), pools[0])
+    pool = context.pools.get(member.name, named)
+    is_as_spec = member.template is None or member.template is pool.template
+    return pool if is_as_spec else replace(pool, template=member.template or pool.template)

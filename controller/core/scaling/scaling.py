@@ -27,10 +27,9 @@ from controller.core.placement import (
 from controller.core.placement.offerings import PoolOfferings, QuotaBudget
 from controller.core.protection import limits
 from controller.core.protection.creation_stop import creation_stop
-from controller.core.scaling import deletion_guards, early_deletion, victims
+from controller.core.scaling import claims, deletion_guards, early_deletion, victims
 from controller.core.scaling.new_budget import new_budget
 from controller.core.scaling.victim_order import VictimSelection
-from controller.spec.values import WhenUnsatisfiable
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -92,6 +91,7 @@ class _Round:
         addresses: IP addresses used so far, by subnet and by backend pool.
         created: The number of VMs placed so far with each template.
         scale_ins: The last scale-in of each pool in any round, by pool name.
+        postponed: Substitutes of the pool in turn that wait for the missing VMs of other pools.
     """
 
     context: PlanningContext
@@ -105,6 +105,7 @@ class _Round:
     addresses: Counter[str] = field(default_factory=Counter)
     created: list[tuple[Pool, int]] = field(default_factory=list)
     scale_ins: dict[str, _ScaleIn] = field(default_factory=dict)
+    postponed: int = 0
 
     def others(self, pool: Pool) -> Counter[str]:
         """Return the VMs of all other pools by domain."""
@@ -158,36 +159,52 @@ def _delete_early(
     before = _victims(changes)
     kept = {name for change in changes if change.chosen for name in change.chosen.kept}
     waiting = [one for one in active if one.name in kept and context.blockers.may_delete(one.name)]
-    if not makes_room(context, active, waiting):
+    if not creatable(context, active, waiting):
         return changes, set()
     for group in early_deletion.by_room(context, waiting):
         only = early_deletion.OnlyThese(frozenset(one.name for one in group) | before)
         earlier = _plan(context, active, missing, (only,))
         early = _victims(earlier) - before
         deleted = [member for member in active if member.name in early]
-        if deleted and makes_room(context, active, deleted):
+        if deleted and creatable(context, active, deleted):
             return earlier, early
     return changes, set()
 
 
-def makes_room(
-    context: PlanningContext, active: Sequence[Member], deleted: Sequence[Member]
-) -> bool:
-    """Whether new VMs can be created after these deletions."""
+def creatable(context: PlanningContext, active: Sequence[Member], deleted: Sequence[Member]) -> int:
+    """Count the VMs that can be created after these deletions."""
     names = {member.name for member in deleted}
     others = [member for member in active if member.name not in names]
-    context = early_deletion.without(context, deleted)
-    where = context.fleet.placement
-    has_caps = where.max_per_domain is not None or where.max_percent_per_domain is not None
-    if has_caps or where.when_unsatisfiable is WhenUnsatisfiable.BLOCK:
-        return _created(_plan(context, others)) > 0
-    # Other pools only decide where VMs are created, not whether.
-    present = _present(context, others)
-    current = _new_round(context, others, present, (), {})
-    growing = [pool for pool in context.fleet.pools if present[pool.name].total() < pool.count]
-    # Placing the first VM is usually enough. If it has no room, one of the other priority may.
-    attempts = (replace(current, room=min(1, current.room)), current)
-    return any(_created([_change(attempt, pool)]) for attempt in attempts for pool in growing)
+    return _created(_plan(early_deletion.without(context, deleted), others))
+
+
+class Trial:
+    """Places new VMs beside the ``active`` ones as a plan would, only to see whether they fit.
+
+    No creation tries a half-open refusal, and the cost limits are left to their own rules.
+    """
+
+    def __init__(self, context: PlanningContext, active: Sequence[Member]) -> None:
+        context = replace(context, observed=replace(context.observed, costs=None))
+        self._round = _new_round(context, active, _present(context, active), (), {})
+        self._round.budget.tried = frozenset(context.memory.half_open)
+        self._changes: list[PoolChange] = []
+
+    def create(
+        self, pool: Pool, version: Pool, units: int, domain: str | None = None
+    ) -> tuple[Blocked, ...]:
+        """Place VMs of a pool with the template and sizes of ``version``, and return why each one that does not fit is blocked."""
+        if units <= 0:
+            return ()
+        current = self._round
+        current.changes = [change for change in self._changes if change.pool is not pool]
+        own = (change.placed for change in self._changes if change.pool is pool)
+        before = [choice for placed in own if placed for choice in placed.choices]
+        if domain:
+            topology = replace(current.context.topology, eligible=(domain,))
+            current = replace(current, context=replace(current.context, topology=topology))
+        self._changes.append(_create(current, pool, version, units, before))
+        return self._changes[-1].blocked
 
 
 def removed_early(context: PlanningContext, active: Sequence[Member]) -> tuple[Member, ...]:
@@ -201,11 +218,11 @@ def removed_early(context: PlanningContext, active: Sequence[Member]) -> tuple[M
     deletable = [one for one in context.by_phase.outside if context.blockers.may_delete(one.name)]
     off = [one for one in deletable if context.serving[one.name] is Answer.NO]
     others = [one for one in deletable if context.serving[one.name] is not Answer.NO]
-    if not makes_room(context, active, deletable):
+    if not creatable(context, active, deletable):
         return ()
     for group in ((), *early_deletion.by_room(context, others)):
         early = (*off, *early_deletion.spared(context, active, group))
-        if early and makes_room(context, active, early):
+        if early and creatable(context, active, early):
             return early
     return ()
 
@@ -276,16 +293,18 @@ def _new_round(
 
 
 def _plan_pools(current: _Round) -> list[PoolChange]:
-    for pool in current.context.fleet.pools:
+    for pool, postponed in claims.in_order(current.context, current.active):
+        current.postponed = postponed
         change = _change(current, pool)
         current.changes.append(change)
         current.after[pool.name] = change.after
-    return current.changes
+    pools = current.context.fleet.pools
+    return sorted(current.changes, key=lambda change: pools.index(change.pool))
 
 
 def _change(current: _Round, pool: Pool) -> PoolChange:
     members = current.context.members_of(pool, current.active)
-    missing = pool.count - len(members)
+    missing = pool.count - len(members) - current.postponed
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
     present = current.context.domains(members)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
+from providers.documents import mapping_in, mappings_in
 from providers.slots import ResourceType
 
 if TYPE_CHECKING:
@@ -115,6 +116,21 @@ def slot_words(fleet: Fleet, instance: Instance) -> str:
     """Return what to add to the reason for which a VM is replaced."""
     key = slot_key(fleet, instance)
     return f"; slot {key} gets a new VM when it is deleted" if key else ""
+
+
+def bound_zone(fleet: Fleet, instance: Instance) -> str | None:
+    """Return the zone that the disks of a VM tie its successor to. A disk does unless the VM shows that it is zone-redundant."""
+    slot = slot_of(fleet.ref, instance) if fleet.identity else None
+    if fleet.identity is None or slot is None or fleet.identity.leaves(slot.key, instance.zone):
+        return None
+    shown = mappings_in(mapping_in(instance.document or {}, "storageProfile"), "dataDisks")
+    redundant = {
+        disk.get("lun")
+        for disk in shown
+        if str(mapping_in(disk, "managedDisk").get("storageAccountType")).endswith("_ZRS")
+    }
+    is_zonal = any(disk.lun not in redundant for disk in disks_of(fleet.ref, instance))
+    return instance.zone if is_zonal else None
 
 
 def unusable_zone(zone: str) -> str:

@@ -95,6 +95,11 @@ def is_rolling(context: PlanningContext, pool: Pool) -> bool:
     )
 
 
+def waits_for_rollout(context: PlanningContext) -> bool:
+    """Whether no warm VM is created yet: it could soon be outdated, or have to give way to a replacement in any pool."""
+    return any(is_rolling(context, pool) for pool in context.fleet.pools)
+
+
 def _is_empty(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
     source = context.decisions.sources.get(pool.name)

@@ -80,7 +80,7 @@ def _describe(warm_draft: WarmPoolDraft, pool: Pool, members: Sequence[Member]) 
         yield "maxReplicas leaves no room for more"
     elif len(members) < wanted and not warm_draft.room:
         yield "the tags of the scale set have no room for more"
-    elif len(members) < wanted and fitness.is_rolling(context, pool):
+    elif len(members) < wanted and fitness.waits_for_rollout(context):
         yield "it is refilled after the rollout"
     if wanted or members:
         yield _cost(context, pool, members, max(wanted, len(members)))

@@ -162,7 +162,7 @@ def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
     )
     if is_changing or is_busy or not context.observed.exists or len(members) != pool.count:
         return False
-    if limits.is_meltdown(context.fleet, by_phase) or fitness.is_rolling(context, pool):
+    if limits.is_meltdown(context.fleet, by_phase) or fitness.waits_for_rollout(context):
         return False
     if obstacle := _obstacle(context, members):
         draft.blocked.append(

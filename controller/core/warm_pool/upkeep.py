@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
-from itertools import islice
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
@@ -18,7 +17,6 @@ from controller.core.model.availability import LEAVING, Answer, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.protection import suspension
-from controller.core.scaling import early_deletion
 from controller.core.warm_pool import fitness, starting
 from controller.core.warm_pool.record import WarmStage, is_deallocated, is_named
 from controller.spec.values import Process
@@ -30,6 +28,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 _SURPLUS = "the warm pool has more VMs than the spec wants"
+_FOR_ROOM = "a missing VM or a replacement needs its quota or address"
 _NEXT_ATTEMPT = timedelta(hours=6)
 """A new VM that does not serve is kept this long: the next one from the same template would probably fail as well."""
 
@@ -72,29 +71,11 @@ def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
         found |= {one.name: _SURPLUS for one in good[fitness.wanted(pool) :]}
     kept = {one.name for one in warm_draft.members.values() if _keeps_disks(warm_draft, one)}
     unwanted = {name: why for name, why in found.items() if why and name not in kept}
-    return unwanted or _for_room(warm_draft)
+    return dict.fromkeys(warm_draft.draft.giving_way, _FOR_ROOM) | unwanted
 
 
 def _keeps_disks(warm_draft: WarmPoolDraft, member: Member) -> bool:
     return warm_draft.entry(member).is_kept and not is_named(warm_draft.context.fleet, member)
-
-
-def _for_room(warm_draft: WarmPoolDraft) -> dict[str, str]:
-    """Return one deallocated VM if a replacement waits for the quota or the address that it may use."""
-    context, draft = warm_draft.context, warm_draft.draft
-    is_waiting = bool(context.decisions.replacing) and early_deletion.lacks_room(draft.blocked)
-    is_changing = any(placed.choices for _, placed in draft.placed)
-    if not is_waiting or is_changing or context.by_phase.creating or context.by_phase.deleting:
-        return {}
-    spare = (
-        one.name
-        for one in warm_draft.members.values()
-        if one.name not in warm_draft.joining
-        and is_deallocated(one)
-        and not _keeps_disks(warm_draft, one)
-        and context.blockers.may_delete(one.name)
-    )
-    return dict.fromkeys(islice(spare, 1), "a replacement needs its quota or address")
 
 
 def _may_delete(warm_draft: WarmPoolDraft, member: Member) -> bool:

@@ -8,6 +8,7 @@ plan of the others, but after pauses that grow like those between its own passes
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from controller.core.model.observed import Removal
 from controller.core.model.snapshots import read_snapshot
 from controller.core.protection.large_removal import removal_of
 from controller.core.requeue.schedule import backoff_seconds
+from controller.core.scaling import kept_quota
 from controller.engine.middleware.retry_after import RetryAfterMiddleware, RetryAfterTimes
 from providers.errors import ProviderError
 
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.observed import Observed
+    from controller.core.model.steps import Plan
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
     from providers.base import Provider
@@ -92,12 +95,27 @@ class OtherFleets:
     _seen: dict[str, Observed] = field(default_factory=dict)
     _unreadable: dict[str, _Unreadable] = field(default_factory=dict)
     _counted: dict[str, _Counted] = field(default_factory=dict)
+    _awaited: dict[str, tuple[datetime, Counter[str]]] = field(default_factory=dict)
 
     def add(self, fleet: Fleet, observed: Observed) -> None:
         """Add the observation of a pass."""
         key = fleet.ref.id.lower()
         self._seen[key] = observed
         self._unreadable.pop(key, None)
+
+    def add_plan(self, fleet: Fleet, observed: Observed, plan: Plan) -> None:
+        """Add the plan that a pass has carried out. Its observation does not show the deletions yet."""
+        awaited = kept_quota.awaited(fleet, observed, plan)
+        self._awaited[fleet.ref.id.lower()] = observed.observed_at, awaited
+
+    async def awaited_successors(self, fleets: Sequence[Fleet]) -> list[tuple[Fleet, Counter[str]]]:
+        """Count the successors that each pool of these fleets waits for, without fleets that cannot be read."""
+        found = []
+        for fleet, observed in await self.observations_of(fleets):
+            planned_at, awaited = self._awaited.get(fleet.ref.id.lower(), (None, Counter()))
+            is_planned = planned_at == observed.observed_at
+            found.append((fleet, awaited if is_planned else kept_quota.awaited(fleet, observed)))
+        return found
 
     def add_failure(self, fleet: Fleet) -> None:
         """Add a pass that could not observe its fleet."""

@@ -390,12 +390,11 @@ def test_failed_deletion_is_not_replaced_twice(state: dict[str, Any], creates: i
 
 @pytest.mark.parametrize("hold", [None, Hold("evenkeel", "", LATER)])
 @pytest.mark.parametrize(("quota", "helps"), [(6, True), (0, False)])
-def test_held_vms_using_quota_are_named(hold: Hold | None, quota: int, *, helps: bool) -> None:
-    """If VMs that were deallocated together use the quota of their replacements, the plan says what to do."""
+def test_held_vms_using_quota_are_started(hold: Hold | None, quota: int, *, helps: bool) -> None:
+    """If VMs that were deallocated together use the quota of their replacements, they are started once they are held."""
     members = [replace(a_member(n, str(n), **EVICTED), hold=hold) for n in (1, 2, 3)]
     seen = observed(members, catalog=a_catalog({"lowPriorityCores": (quota, 6)}))
     made = plan(a_fleet(3, spot=Spot()), seen, Memory(), NOW)
     assert (made.victims, made.creates) == ((), ())
-    (detail,) = {one.detail for one in made.blocked if one.reason is Prevented.QUOTA}
-    end = LATER if hold else NOW + timedelta(days=1)
-    assert (f"until {end:%Y-%m-%d %H:%M} UTC: start them" in detail) is helps
+    assert len(made.operations) == (3 if helps and hold else 0)
+    assert guard.check(a_fleet(3, spot=Spot()), seen, made, NOW) == ()
