@@ -78,6 +78,10 @@ def _of(step: Step) -> Iterator[tuple[tuple[str, str], StepReason]]:
     match step:
         case Create():
             yield (verb, step.instance), StepReason(reason, explain_creation(step))
+            if step.attached:
+                # The drain of the slot's last VM stays with its NIC, so a creation begins by undoing it.
+                why = f"the NIC of slot {step.slot} must get connections for the new VM"
+                yield (_VERBS[Traffic], step.instance), StepReason(reason, why)
         case Delete():
             for victim in step.victims:
                 yield (verb, victim.instance), StepReason(reason, victim.why)

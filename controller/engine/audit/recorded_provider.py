@@ -22,6 +22,7 @@ from controller.core.model import tags
 from controller.core.model.snapshots import parse_serials
 from controller.core.status.step_reasons import SET, StepReason, reasons_of
 from controller.engine.audit.approval_records import approval_record, not_given
+from controller.engine.audit.planned_steps import reason_for
 from controller.engine.audit.trail import TrailError
 from controller.formats.documents.companion_entries import change_entry
 from controller.formats.text import time_text
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
     from datetime import datetime
 
+    from controller.core.model.steps import Step
     from controller.engine.audit.approval_records import ApprovalOrigin
     from controller.engine.audit.hash_chain import Record
     from controller.engine.audit.trail import Trail
@@ -72,7 +74,7 @@ class AuditContext:
     ``actor`` the user or program that runs the pass. ``reasons`` are those of the plan, by verb and
     instance. ``approval`` is that of its deletions, if they needed one. ``replaces`` has the VM in whose place
     each new one is created. ``background`` returns more keys for all intents, and is called before the first one.
-    ``is_correlated``: each change gets a correlation id.
+    ``is_correlated``: each change gets a correlation id. ``steps`` are those of the plan.
     """
 
     key: str
@@ -88,6 +90,7 @@ class AuditContext:
     replaces: Mapping[str, str] = field(default_factory=dict)
     background: Callable[[], Awaitable[Document]] | None = None
     is_correlated: bool = False
+    steps: tuple[Step, ...] = ()
 
     def document(self) -> dict[str, Json]:
         """The keys that all records of a pass contain."""
@@ -123,6 +126,7 @@ def context_of(
         reasons=reasons_of(plan) if plan else {},
         serials_next=plan.reservation.next if plan else 0,
         approval=approval_record(fleet, plan.approval, approval_origin) if plan else {},
+        steps=plan.steps if plan else (),
     )
 
 
@@ -144,6 +148,7 @@ class _AuditMiddleware(Middleware):
         self._context = context
         self._now = now
         self._marked = False
+        self._serials_next = context.serials_next
         self._background: Document | None = None
         self._first = asyncio.Lock()
         self._sent = 0
@@ -261,12 +266,19 @@ class _AuditMiddleware(Middleware):
             verb = "tag"
         if isinstance(change.request, CompanionChange):
             verb += f" {change.request.resource}"
-        # The plan has the names of orphaned resources, not their ids.
-        names = [name.rpartition("/")[2] for name in change.names]
-        return {name: found.get((verb, name), _UNPLANNED) for name in names}
+        reasons = {}
+        for target in change.names:
+            # The trail has the names of resources, not their ids.
+            name = target.rpartition("/")[2]
+            exact = reason_for(change, target, self._context.steps)
+            reasons[name] = exact or found.get((verb, name), _UNPLANNED)
+        return reasons
 
     def _scale_set_reason(self, request: ScaleSetRequest, etag: str | None) -> StepReason:
         """Return why the scale set is written: to create it, to reserve serial numbers, or to update its tags."""
+        wanted, before = parse_serials(request.tags.get(tags.SERIALS)), self._serials_next
+        # Later writes of the pass repeat the reservation, but are not made for it.
+        self._serials_next = max(before, wanted.next if wanted else 0)
         if etag is None:
             return self._context.reasons.get(("ensureSet", SET), _UNPLANNED)
         mark = self._context.reasons.get(("mark", SET))
@@ -274,8 +286,6 @@ class _AuditMiddleware(Middleware):
             # When a fleet is deleted, its scale set is marked before any other change.
             self._marked = True
             return mark
-        wanted = parse_serials(request.tags.get(tags.SERIALS))
-        before = self._context.serials_next
         if wanted is not None and wanted.next > before:
             sentence = (
                 f"reserves serial numbers {before} to {wanted.next - 1} before VMs are created"

@@ -25,7 +25,7 @@ from controller.core.requeue.schedule import (
     with_jitter,
 )
 from controller.core.scaling.deletion_check import is_disruptive
-from controller.engine.execute.manager_record import LastPass, remove_records
+from controller.engine.execute.manager_record import LastPass, after_pass, remove_records
 from controller.engine.execute.outcome import Verb
 from controller.engine.hooks.fenced import fenced_services
 from controller.engine.hooks.waiting import with_waiting
@@ -406,9 +406,7 @@ async def end_records(deps: Dependencies, seconds: float) -> dict[str, str]:
         fleet = replace(
             spec.fleet, controller=deps.controller, revision=spec.revision, label=state.label
         )
-        provider = deps.provider
-        if deps.wrap_provider is not None:
-            provider = deps.wrap_provider(fleet, last, provider)
+        provider = after_pass(fleet, last, deps.provider, deps.wrap_provider)
         provider = with_lease(provider, deps.fleet_lease, deps.clock)
         provider = RetryAfterMiddleware(provider, deps.retry_after, state.key)
         passes.append(LastPass(fleet, last, provider))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import manager
@@ -65,12 +65,24 @@ async def end_command(
 ) -> None:
     """Remove the records of a command after its last ``reports``. Those that remain expire within minutes."""
     passes = [
-        LastPass(fleet, last, wrap_provider(fleet, last, provider) if wrap_provider else provider)
+        LastPass(fleet, last, after_pass(fleet, last, provider, wrap_provider))
         for fleet, last in zip(fleets, reports, strict=True)
         if _has_record(fleet, last) and last.verdict is not Verdict.THROTTLED
     ]
     if passes:
         await remove_records(passes, _COMMAND_SECONDS)
+
+
+def after_pass(
+    fleet: Fleet, last: PassReport, provider: Provider, wrap_provider: ProviderWrapper | None
+) -> Provider:
+    """Return the provider for the removal. The audit trail must not take it for a step or reservation of the last plan."""
+    if wrap_provider is None:
+        return provider
+    if plan := last.plan:
+        reservation = replace(plan.reservation, next=plan.reservation.reserve_to)
+        last = replace(last, plan=replace(plan, steps=(), reservation=reservation))
+    return wrap_provider(fleet, last, provider)
 
 
 def _has_record(fleet: Fleet, last: PassReport) -> bool:
