@@ -60,6 +60,11 @@ def vm_was_started(code: str) -> bool:
     return code.startswith(_STARTED)
 
 
+def is_extension_failure(code: str) -> bool:
+    """Whether a VM shows this Azure code because one of its extensions has failed."""
+    return code.startswith("VMExtension")
+
+
 def explained_error(code: str, message: str = "") -> AzureError | None:
     """Return the first row with a cause that fits an error, None if nothing is known about it."""
     return next(

@@ -136,7 +136,10 @@ class PowerState(StrEnum):
 
 
 class Health(StrEnum):
-    """Health of the application, as the Application Health extension reports it."""
+    """Health of the application, as the Application Health extension reports it.
+
+    ``UNKNOWN`` means that there is no report. An application that does not answer is ``UNHEALTHY``.
+    """
 
     UNKNOWN = "Unknown"
     INITIALIZING = "Initializing"
@@ -186,11 +189,15 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Extension:
-    """A VM extension. ``state`` is None if the extension exists but its state is not reported."""
+    """A VM extension. ``state`` is None if the extension exists but its state is not reported.
+
+    The controller sets ``is_foreign`` on a failed extension that the spec does not have.
+    """
 
     name: str
     state: ProvisioningState | None = None
     failure: Failure | None = None
+    is_foreign: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY, marked_since
 from controller.core.context import memory_updates, scale_set_tags
 from controller.core.disruption.remaining import is_replaced, plan_remaining
-from controller.core.lifecycle.extensions import template_extensions
+from controller.core.lifecycle.extensions import has_health_extension, template_extensions
 from controller.core.model import tag_values, tags
 from controller.core.model.observed import BackendPool, Serials, Waves
 from controller.core.model.pools import assign_pools
@@ -42,7 +42,15 @@ from controller.core.status.status import CAPACITY
 from controller.core.warm_pool import record
 from controller.core.warm_pool.record import WarmStage
 from controller.spec.values import Action, Fleet, Pool
-from providers.base import Extension, Instance, PowerState, ProvisioningState, ScaleSet, TagChange
+from providers.base import (
+    Extension,
+    Health,
+    Instance,
+    PowerState,
+    ProvisioningState,
+    ScaleSet,
+    TagChange,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -333,6 +341,7 @@ def _created(fleet: Fleet, pool: Pool, step: Create, observed: Observed) -> Memb
         priority=step.priority,
         provisioning_state=ProvisioningState.SUCCEEDED,
         power_state=PowerState.RUNNING,
+        health=Health.HEALTHY if has_health_extension(pool.template) else Health.UNKNOWN,
         created_at=observed.observed_at,
         tags=tags.member_tags(fleet, pool, step),
         resources=step.attached,

@@ -132,6 +132,7 @@ def observe_context(
         observed = versions.with_versions(
             observed, versions.with_those_of_spec(fleet, observed.versions)
         )
+    observed = extensions.as_owned_by(fleet, observed)
     context = serving.with_serving(build_context(fleet, observed, memory, now, SCALE_IN_RULES))
     if not fleet.grows_after_zone_loss or fleet.absent:
         return context

@@ -11,7 +11,7 @@ from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
 from controller.core.disruption import disruption_notes, marking, repair
 from controller.core.lifecycle import naming, set_up_record
-from controller.core.model.availability import is_being_stopped
+from controller.core.model.availability import AVAILABLE, is_being_stopped
 from controller.core.model.disruptions import Stage
 from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.reasons import REPLACEMENTS, Reason
@@ -86,6 +86,9 @@ def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanD
         plan,
         creating=(*(member.name for member in context.by_phase.creating), *draft.preparing),
         unadmitted=tuple(draft.unadmitted),
+        not_available={
+            name: found for name, found in context.availability.items() if found is not AVAILABLE
+        },
         deleting=tuple(member.name for member in context.by_phase.deleting),
         scale_set_deleting=fleet_deletion.is_set_deleting(context),
         stuck=tuple(sorted(pending_deletions.stuck_names(context.memory, context.now))),

@@ -35,7 +35,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _POWERS = {state.value: state for state in PowerState}
-_HEALTH = {health.value.lower(): health for health in Health}
+_HEALTH = {health.value.lower(): health for health in Health} | {"unknown": Health.UNHEALTHY}
+"""With rich states, Azure's Unknown is a report: the application does not answer the probe. Azure repairs such VMs, too."""
 _FAILED = "provisioningstate/failed"
 _POWER = "powerstate/"
 _SPOT = Priority.SPOT

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controller.core.context.planning_context import build_context
 from controller.core.model import tags
 from controller.core.model.observed import Memory
+from controller.core.plan import observe_context
 from controller.core.rollout.control import Command, after_command
 from controller.spec.values import Process, Share, SizeChoice, Suspension, UpdateStep
 from tests.harness.builders import D2AS, D2S
@@ -56,7 +56,7 @@ class RolloutLife(FleetLife):
 
     def _control(self) -> None:
         """A user pauses, resumes or restarts the rollout."""
-        context = build_context(self.fleet, self._observe(), Memory(), self._now)
+        context = observe_context(self.fleet, self._observe(), Memory(), self._now)
         commands = [Command.PAUSE, Command.RESUME, Command.RESTART, Command.PROMOTE]
         if self.fleet.update.rolling:
             self._tags[tags.ROLLOUT] = after_command(context, self._rng.choice(commands))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts, schedules
 from controller.core.context.planning_context import build_context
+from controller.core.lifecycle.serving import with_serving
 from controller.core.model.observed import Forecast, Member, Memory, Shortage
 from controller.core.model.reasons import Prevented
 from controller.core.placement import network_preflight
@@ -88,7 +89,7 @@ def check(
 
 def _context(fleet: Fleet, observed: Observed, now: datetime) -> PlanningContext:
     """Return the input of a plan without what is temporary, such as refusals for lack of capacity and suspensions."""
-    return build_context(replace(fleet, suspensions=()), observed, Memory(), now)
+    return with_serving(build_context(replace(fleet, suspensions=()), observed, Memory(), now))
 
 
 def _coming(context: PlanningContext, pool: Pool) -> list[Occurrence]:

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.model import young_spot
-from controller.core.model.availability import Answer, classify, serves
-from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.model.availability import Phase, classify
+from controller.core.model.hooks import HookPhase
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
@@ -34,18 +34,10 @@ def retry_delay(action: Action) -> timedelta:
 
 
 def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
-    """Remember since when each managed VM has not certainly served, and forget what concerns VMs that no longer exist."""
+    """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
     known = {(name, phase): since for name, phase, since in memory.not_serving_since}
-    denied = {
-        one.call.member
-        for one in memory.hook_answers
-        if one.call.phase is HookPhase.ADMIT and one.result is not HookResult.DONE
-    }
-    found = sorted(
-        (one.name, classify(one.instance, now))
-        for one in (observed.owned if denied else observed.abnormal)
-        if serves(one.instance, now) is not Answer.YES or one.name in denied
-    )
+    phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
+    found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
     names = {one.name for one in observed.owned} if memory.tagged else set()
     records = records_by_name(observed) if memory.hook_answers else {}
     return replace(
@@ -80,7 +72,7 @@ def _is_relevant(call: HookCall, records: Mapping[str, DisruptionRecord]) -> boo
 
 
 def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
-    """Remember the guards that a plan has found active, and the young Spot VMs that it deletes."""
+    """Remember the guards that a plan has found active, the young Spot VMs that it deletes, and since when VMs are unconfirmed."""
     if memory.young_spot:
         deleted = (victim.instance for step in plan.deletes for victim in step.victims)
         memory = young_spot.after_deletions(memory, deleted)
@@ -88,6 +80,11 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
     return replace(
         memory,
         overshoot_frozen=plan.overshoot_frozen,
+        unconfirmed_since=tuple(
+            (name, found.since)
+            for name, found in plan.not_available.items()
+            if found.is_unconfirmed and found.since
+        ),
         outages=tuple((where, min(now, moment)) for where, moment in outages.items()),
     )
 

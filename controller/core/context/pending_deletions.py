@@ -76,6 +76,8 @@ def after_clock_change(memory: Memory, epoch: int, now: datetime) -> Memory:
         and replace(known, down_since=dict.fromkeys(known.down_since, now), up_at={}),
         deleting_since=(),
         not_serving_since=(),
+        unconfirmed_since=(),
+        health_reports=(),
         outages=(),
         hook_answers=(),
         images=(),

@@ -11,17 +11,15 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import pending_deletions
 from controller.core.disruption import disruption_records
-from controller.core.disruption.pace import read_pace
 from controller.core.model import existing_set, serials, unavailable_offerings
 from controller.core.model.availability import (
+    AVAILABLE,
     FAILED_OR_EVICTED,
     LEAVING,
     UNHEALTHY_PHASES,
-    Answer,
     Phase,
     classify,
     is_surely_off,
-    serves,
 )
 from controller.core.model.pools import assign_pools
 from controller.core.model.topology import Topology, read_topology
@@ -36,6 +34,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.model.availability import Answer, Availability
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
@@ -137,9 +136,10 @@ class PlanningContext:
         topology: The zones or fault domains.
         by_phase: The VMs by phase.
         pools: The pool of each VM.
-        serving: Whether each VM serves.
-        health: Whether it would serve if it was not drained or being restarted.
         disruption_records: The entries of ``evenkeel-leaving``, by VM name.
+        availability: The availability of each member. ``lifecycle/serving.py`` adds it and the next three.
+        health: The same as an answer: yes if it is available, no if it is unavailable or being created.
+        serving: As ``health``, but a VM that is drained or being restarted does not serve.
         unreached: VMs of an abandoned template that get no traffic, so that they stand in for no other VM.
         adopting: VMs to adopt.
         differences: What the spec asks for and the scale set cannot have.
@@ -158,9 +158,10 @@ class PlanningContext:
     topology: Topology
     by_phase: MembersByPhase
     pools: Mapping[str, Pool]
-    serving: Mapping[str, Answer]
-    health: Mapping[str, Answer]
     disruption_records: Mapping[str, DisruptionRecord]
+    availability: Mapping[str, Availability] = field(default_factory=dict)
+    health: Mapping[str, Answer] = field(default_factory=dict)
+    serving: Mapping[str, Answer] = field(default_factory=dict)
     unreached: frozenset[str] = frozenset()
     adopting: tuple[Member, ...] = ()
     differences: tuple[str, ...] = ()
@@ -207,16 +208,8 @@ class PlanningContext:
         return replace(pool, template=source.kept.template, sizes=source.kept.sizes)
 
     def since(self, member: Member) -> datetime:
-        """Return since when a VM that does not certainly serve is known to be so."""
-        return self.cached("since", PlanningContext._not_serving_since).get(member.name, self.now)
-
-    def _not_serving_since(self) -> dict[str, datetime]:
-        known = {name: moment for name, _, moment in self.memory.not_serving_since}
-        stored = dict(read_pace(self.observed).not_serving)
-        for member in self.by_phase.active if stored else ():
-            if not member.adopted and (moment := stored.get(serials.serial_of(member.name) or 0)):
-                known[member.name] = min(moment, known.get(member.name, self.now))
-        return known
+        """Return since when a VM is known not to be available; now if no time counts against it."""
+        return self.availability.get(member.name, AVAILABLE).since or self.now
 
     @property
     def size(self) -> int:
@@ -323,8 +316,6 @@ def build_context(
     pools = assign_pools(fleet, (*managed, *unclaimed), now)
     outside = tuple([member for member in managed if member.name not in pools])
     in_pools = tuple([member for member in managed if member.name in pools]) if outside else managed
-    serving = dict.fromkeys(map(_NAME, managed), Answer.YES)
-    serving |= {one.name: serves(one.instance, now) for one in managed if not one.is_normal}
     return PlanningContext(
         fleet=fleet,
         observed=observed,
@@ -339,8 +330,6 @@ def build_context(
             observed, in_pools, outside, pending_deletions.stuck_names(memory, now), now
         ),
         pools=pools,
-        serving=serving,
-        health=serving,
         disruption_records=disruption_records.records_by_name(observed),
         adopting=adopting,
         differences=differences,

@@ -268,9 +268,8 @@ def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
 
 def _is_starting(context: PlanningContext, one: Candidate) -> bool:
     """Whether an outdated VM does not serve only because it is new, like a substitute with the last proven template."""
-    phase = classify(one.member.instance, context.now)
-    is_pending = phase is Phase.RUNNING and context.health[one.member.name] is Answer.UNKNOWN
-    return one.is_scheduled and (phase is Phase.CREATING or is_pending)
+    found = context.availability[one.member.name]
+    return one.is_scheduled and (found.is_starting or found.is_unconfirmed)
 
 
 @once_per_context

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun
-from controller.core.model.availability import Answer, Phase, classify, serves
+from controller.core.model.availability import Answer, AvailabilitySource, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers
 from controller.core.rollout.failures import grace_period, progress_deadline
@@ -85,12 +85,10 @@ def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRe
     """Whether the action of a record is in progress, or its VM has not served since."""
     if record.is_in_progress(member.instance, context.now):
         return True
-    # A failed or missing extension has nothing to do with the action.
-    is_back = context.health[member.name] is not Answer.NO and (
-        classify(member.instance, context.now) is Phase.DEGRADED
-        or serves(member.instance, context.now) is Answer.YES
-    )
-    is_back = is_back or context.health[member.name] is Answer.YES
+    # What extensions, hooks and metrics say has nothing to do with the action, or may need the end of its drain.
+    found = context.availability[member.name]
+    is_own_state = found.source in {AvailabilitySource.AZURE, AvailabilitySource.HEALTH}
+    is_back = not is_own_state or (found.is_unknown and found.phase is Phase.DEGRADED)
     return not is_back and not disruption_blockers.is_off_on_purpose(context, member)
 
 

@@ -2,7 +2,8 @@
 
 Each entry has the end of a period of five minutes, and how many VMs were marked in it. The entry with ``!`` is when a VM that
 rebalancing needed could not be created. Entries such as ``?41:hu2w1`` say since when a VM has not served; a process writes them in its
-first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails. Entries such as ``^2:hu2w1`` say
+first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails. Entries such as
+``~41:hu2w1`` do the same for a VM whose availability is unknown. Entries such as ``^2:hu2w1`` say
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
 ended in a period.
 """
@@ -27,6 +28,7 @@ _PERIOD = re.compile(rf"({tag_values.TIME}):(\d{{1,4}})")
 _NOTICED = re.compile(rf"\*{_PERIOD.pattern}")
 MAX_NOT_SERVING = 8
 _NOT_SERVING = re.compile(rf"\?(\d{{1,8}}):({tag_values.TIME})")
+_UNKNOWN = re.compile(rf"~(\d{{1,8}}):({tag_values.TIME})")
 _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
@@ -43,6 +45,7 @@ class Pace:
         not_serving: Since when VMs have not served.
         noticed: How many VMs were replaced for an eviction notice in each period of the last hour.
         recovered: Since when zones work again whose VMs have substitutes.
+        unknown: Since when no source has confirmed VMs whose availability is unknown.
     """
 
     periods: _Periods = ()
@@ -50,6 +53,7 @@ class Pace:
     not_serving: tuple[tuple[int, datetime], ...] = ()
     noticed: _Periods = ()
     recovered: tuple[tuple[str, datetime], ...] = ()
+    unknown: tuple[tuple[int, datetime], ...] = ()
 
     @property
     def count(self) -> int:
@@ -64,7 +68,8 @@ class Pace:
         down = (f"?{serial}:{tag_values.format_time(since)}" for serial, since in self.not_serving)
         noticed = (f"*{tag_values.format_time(end)}:{number}" for end, number in self.noticed)
         zones = (f"^{zone}:{tag_values.format_time(since)}" for zone, since in self.recovered)
-        return " ".join((*entries, *refusal, *down, *noticed, *zones))
+        unknown = (f"~{serial}:{tag_values.format_time(since)}" for serial, since in self.unknown)
+        return " ".join((*entries, *refusal, *down, *noticed, *zones, *unknown))
 
     def with_marked(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""
@@ -104,7 +109,8 @@ def read_pace(observed: Observed) -> Pace:
     refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
     down = tuple((int(serial), since) for serial, since in _times(_NOT_SERVING, entries, now))
     periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
-    return Pace(periods, refused_at, down, noticed, _times(_RECOVERED, entries, now))
+    unknown = tuple((int(serial), since) for serial, since in _times(_UNKNOWN, entries, now))
+    return Pace(periods, refused_at, down, noticed, _times(_RECOVERED, entries, now), unknown)
 
 
 def _times(

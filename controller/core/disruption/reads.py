@@ -83,7 +83,9 @@ def is_store_due(observed: Observed, memory: Memory) -> bool:
 def image_check_interval(observed: Observed, memory: Memory) -> timedelta:
     """Return how long an image is known to exist: an hour, but a minute if a rollback may be near or creations are refused."""
     is_rolling = any(one.state is State.ROLLING for one in read_progress(observed).values())
-    is_urgent = memory.unavailable or (is_rolling and memory.not_serving_since)
+    is_urgent = memory.unavailable or (
+        is_rolling and (memory.not_serving_since or memory.unconfirmed_since)
+    )
     return timedelta(minutes=1 if is_urgent else 60)
 
 

@@ -44,7 +44,7 @@ def find_unhealthy(context: PlanningContext) -> Iterator[Candidate]:
     in_rollout = _left_to_rollouts(context)
     for member in context.by_phase.active:
         record = records.get(member.name)
-        if record is None and context.health[member.name] is not Answer.NO:
+        if record is None and not context.availability[member.name].is_unavailable:
             continue
         if member.adopted or member.name in in_rollout:
             continue
@@ -98,7 +98,8 @@ def _left_to_rollouts(context: PlanningContext) -> set[str]:
 
 def _is_broken(context: PlanningContext, member: Member) -> bool:
     """Whether a VM runs and does not answer, or is off after a failed operation. Without a power state, its zone may have an outage."""
-    is_broken = classify(member.instance, context.now) in {Phase.UNHEALTHY, Phase.FAILED}
+    found = context.availability[member.name]
+    is_broken = found.is_unavailable and found.phase in {Phase.UNHEALTHY, Phase.FAILED}
     return is_broken and not depends_on_unknown_power(member.instance)
 
 

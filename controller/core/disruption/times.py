@@ -35,7 +35,8 @@ def new_tag_value(
     pace, wanted = read_pace(context.observed), context.fleet.rebalance
     not_serving = _not_serving(context, dict(pace.not_serving))
     recovered = tuple(sorted(outage.recoveries(context).items()))
-    pace = replace(pace, not_serving=not_serving, recovered=recovered)
+    unknown = _unknown(context, dict(pace.unknown))
+    pace = replace(pace, not_serving=not_serving, recovered=recovered, unknown=unknown)
     if marked and context.fleet.update.per_hour is not None:
         pace = pace.with_marked(marked, context.now)
     if ended := _ended_notices(context, records):
@@ -78,6 +79,22 @@ def _not_serving(
             times.append(
                 (stored.get(serial) or tag_values.next_minute(context.since(member)), serial)
             )
+    return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+
+
+def _unknown(
+    context: PlanningContext, stored: Mapping[int, datetime]
+) -> tuple[tuple[int, datetime], ...]:
+    """Return since when VMs are unknown, so that single passes, and commands beside a daemon, see when that is overdue."""
+    times: list[tuple[datetime, int]] = []
+    for member in context.by_phase.active:
+        found = context.availability[member.name]
+        if not (found.since and found.is_unconfirmed) or member.adopted:
+            continue
+        serial = serial_of(member.name) or 0
+        is_news = context.memory.is_first_pass or found.is_overdue(context.now)
+        if serial in stored or is_news:
+            times.append((stored.get(serial) or tag_values.next_minute(found.since), serial))
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
 
 

@@ -15,11 +15,12 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import is_provisioned
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Install, Operate
 from controller.core.model.tags import created_from
 from controller.core.protection.locks import describe_scope, read_only_lock
-from providers.base import Failure, PowerState, ProvisioningState
+from providers.base import Failure, Health, PowerState, ProvisioningState
 from providers.documents import mappings_in
 
 if TYPE_CHECKING:
@@ -27,8 +28,8 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
-    from controller.spec.values import Pool, Template
+    from controller.core.model.observed import Member, Observed
+    from controller.spec.values import Fleet, Pool, Template
     from providers.base import Document, Extension, Instance
 
 _DEFAULT_CODE = "VMExtensionProvisioningError"
@@ -85,8 +86,58 @@ def extensions_in(template: Template) -> tuple[tuple[str, Document], ...]:
 
 def has_health_extension(template: Template) -> bool:
     """Whether the VMs of a template report the health of their application."""
-    types = (str(properties.get("type", "")) for _, properties in extensions_in(template))
-    return any(one.lower().startswith("applicationhealth") for one in types)
+    return bool(_health_extensions(template))
+
+
+def shows_health_extension(template: Template, instance: Instance) -> bool:
+    """Whether a VM has an extension with the name of the health extension of a template."""
+    names = _health_extensions(template)
+    return any(extension.name.lower() in names for extension in instance.extensions or ())
+
+
+def _health_extensions(template: Template) -> list[str]:
+    return [
+        name.lower()
+        for name, properties in extensions_in(template)
+        if str(properties.get("type", "")).lower().startswith("applicationhealth")
+    ]
+
+
+def built_from(pool: Pool, member: Member) -> Template | None:
+    """Return the template that a VM was created from; None if it was adopted, or its template is not stored."""
+    template = member.template or pool.template
+    is_known = member.fingerprint is None or created_from(template, member.fingerprint)
+    return template if is_known and not member.adopted else None
+
+
+def as_owned_by(fleet: Fleet, observed: Observed) -> Observed:
+    """Return the observation as far as the spec owns it, so that the extensions of others change no phase.
+
+    A failed extension that no template of the spec has is marked as foreign. Without a health extension in the spec, the
+    report of another one is left out.
+    """
+    templates = [pool.template for pool in fleet.pools]
+    own = {name.lower() for template in templates for name, _ in extensions_in(template)}
+    asks_for_health = any(map(has_health_extension, templates))
+
+    def marked(extension: Extension) -> Extension:
+        is_foreign = extension.state in _FAILED and extension.name.lower() not in own
+        return replace(extension, is_foreign=is_foreign)
+
+    def as_owned(member: Member) -> Member:
+        shown = tuple(map(marked, member.instance.extensions or ()))
+        health = member.instance.health if asks_for_health else Health.UNKNOWN
+        return replace(member, instance=replace(member.instance, extensions=shown, health=health))
+
+    changed = {
+        member.name: as_owned(member)
+        for member in observed.members
+        if member.instance.extensions and not member.is_normal
+    }
+    if not changed:
+        return observed
+    members = tuple(changed.get(member.name, member) for member in observed.members)
+    return replace(observed, members=members)
 
 
 def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
@@ -98,10 +149,7 @@ def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     if not wanted or member.adopted:
         return _NONE_WANTED
     shown = member.instance.extensions
-    is_older = member.fingerprint is not None and not created_from(
-        member.template or pool.template, member.fingerprint
-    )
-    if shown is None or is_older:
+    if shown is None or built_from(pool, member) is None:
         return ExtensionProgress(ExtensionState.UNKNOWN)
     present = {extension.name.lower(): extension for extension in shown}
     for number, (name, _) in enumerate(wanted):
@@ -129,8 +177,8 @@ def failed(instance: Instance) -> tuple[Extension, ...]:
 
 
 def failure_of(instance: Instance) -> Failure | None:
-    """Return why the first failed extension of a VM failed, with its name; None if none has failed."""
-    found = failed(instance)
+    """Return why the first failed extension of the spec failed on a VM, with its name; None if none has failed."""
+    found = [extension for extension in failed(instance) if not extension.is_foreign]
     if not found:
         return None
     failure = found[0].failure or Failure(_DEFAULT_CODE, "Azure gives no reason")
@@ -200,6 +248,7 @@ def _state_of(instance: Instance, found: Extension | None) -> ExtensionState:
 def _when_missing(instance: Instance) -> ExtensionState:
     if instance.provisioning_state in _BUSY:
         return ExtensionState.IN_PROGRESS
-    succeeded = instance.provisioning_state is ProvisioningState.SUCCEEDED
     running = instance.power_state is PowerState.RUNNING
-    return ExtensionState.DUE if succeeded and running else ExtensionState.NOT_RUNNING
+    return (
+        ExtensionState.DUE if is_provisioned(instance) and running else ExtensionState.NOT_RUNNING
+    )

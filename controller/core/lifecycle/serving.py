@@ -1,4 +1,4 @@
-"""Whether the members of a fleet serve, so that they count for its availability."""
+"""Adds the availability of the members to the context, and the two answers that follow from it: ``health`` and ``serving``."""
 
 from __future__ import annotations
 
@@ -6,82 +6,46 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
-from controller.core.lifecycle import backend_health
-from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
-from controller.core.model.availability import Answer, serves
+from controller.core.lifecycle import availability, backend_health
+from controller.core.model.availability import AVAILABLE, Answer, Phase
 from controller.core.model.reasons import Reason
-from controller.core.protection import admitted
-from controller.core.rollout.versions import known_templates
-from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
-    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
-    from controller.spec.values import Pool
-
-_NOT_INSTALLED = frozenset({ExtensionState.DUE, ExtensionState.IN_PROGRESS})
-
-
-def member_serves(pool: Pool, member: Member, now: datetime) -> Answer:
-    """Whether a member serves. While extensions of its template are not installed yet, this is unknown."""
-    answer = serves(member.instance, now)
-    if answer is Answer.YES and extension_progress(pool, member).state in _NOT_INSTALLED:
-        return Answer.UNKNOWN
-    return answer
+    from controller.core.model.availability import Availability
 
 
 def with_serving(context: PlanningContext) -> PlanningContext:
-    """Return the context with answers that take extensions, drains and restarts into account."""
-    health = _as_confirmed(context, _health(context))
-    out = disruption_records.out_of_service(context.observed)
+    """Return the context with the availability of each member, and with whether it serves despite drains and restarts."""
     if unreached := backend_health.unreached(context):
         context = replace(context, unreached=unreached)
+    found = availability.of_members(context)
+    health = dict.fromkeys(found, Answer.YES)
+    health |= {name: _answer(judged) for name, judged in found.items() if judged is not AVAILABLE}
     # Voters and VMs with data matter without traffic too.
-    useless = () if context.fleet.quorum or context.fleet.identity else unreached
-    doubtful = (*backend_health.unproven(context), *useless)
-    if unproven := [name for name in doubtful if health.get(name) is Answer.YES]:
-        health = {**health, **dict.fromkeys(unproven, Answer.UNKNOWN)}
-    changing = dict.fromkeys(_being_changed(context, health), Answer.UNKNOWN)
-    if health is context.health and not (out or changing):
-        return context
+    without_traffic = () if context.fleet.quorum or context.fleet.identity else unreached
+    out = disruption_records.out_of_service(context.observed) - _counted_by_scale_in(context)
     serving = {
         **health,
-        **changing,
-        **dict.fromkeys(useless, Answer.NO),
-        **dict.fromkeys(out - _counted_by_scale_in(context), Answer.NO),
+        **dict.fromkeys(_being_changed(context, health), Answer.UNKNOWN),
+        **dict.fromkeys((*without_traffic, *out), Answer.NO),
     }
-    return replace(context, health=health, serving=serving)
+    return replace(context, availability=found, health=health, serving=serving)
 
 
-def _as_confirmed(context: PlanningContext, health: Mapping[str, Answer]) -> Mapping[str, Answer]:
-    """A voter serves only when it is admitted. In a zone that a person has given up, a VM without a power state is off."""
-    fleet = context.fleet
-    lost = fleet.identity.lost_zones if fleet.identity else frozenset()
-    changed: dict[str, Answer] = {}
-    for one in context.by_phase.live if lost or fleet.admit_hook else ():
-        if one.instance.zone in lost and one.instance.power_state is PowerState.UNKNOWN:
-            changed[one.name] = Answer.NO
-        elif (
-            fleet.admit_hook
-            and health[one.name] is Answer.YES
-            and not admitted.counts(context, one)
-        ):
-            changed[one.name] = Answer.UNKNOWN
-    return {**health, **changed} if changed else health
+def _answer(found: Availability) -> Answer:
+    """Whether a VM that is not available may serve all the same."""
+    return Answer.NO if found.is_unavailable or found.phase is Phase.CREATING else Answer.UNKNOWN
 
 
 def _being_changed(context: PlanningContext, health: Mapping[str, Answer]) -> Iterator[str]:
     """Yield the VMs that may not serve although they seem to. Only replacements and rollouts take that into account."""
-    for one in (
-        context.by_phase.active
-        if context.fleet.update.is_given or context.disruption_records
-        else ()
-    ):
-        if health[one.name] is Answer.YES and disruption_records.hides_health(one.instance):
-            yield one.name
+    is_relevant = context.fleet.update.is_given or context.disruption_records
+    for member in context.by_phase.active if is_relevant else ():
+        if health[member.name] is Answer.YES and disruption_records.hides_health(member.instance):
+            yield member.name
 
 
 def _counted_by_scale_in(context: PlanningContext) -> set[str]:
@@ -97,36 +61,3 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
     }
     ending = {name for name, record in records.items() if record.reason is Reason.DRAIN_ENDED}
     return chosen | ending if ending and (context.surplus() or context.by_phase.outside) else chosen
-
-
-def _health(context: PlanningContext) -> Mapping[str, Answer]:
-    if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
-        return context.health
-    members = (*context.by_phase.live, *context.by_phase.deleting, *context.by_phase.stuck_deleting)
-    found = dict(context.health) | {
-        member.name: member_serves(context.pools[member.name], member, context.now)
-        for member in members
-        if member.name in context.pools
-    }
-    unproven = (name for name in _without_probe(context) if found[name] is Answer.YES)
-    return found | dict.fromkeys(unproven, Answer.UNKNOWN)
-
-
-def _without_probe(context: PlanningContext) -> Iterator[str]:
-    """Yield the VMs that probably never got their health extension: their template is unknown, and an older VM has one."""
-    if not context.fleet.update.is_given:
-        return
-    probed: set[str] = set()
-    for member in context.by_phase.active:
-        pool = context.pools[member.name]
-        if member.adopted:
-            continue
-        if member.instance.health is not Health.UNKNOWN:
-            probed.add(pool.name)
-        elif (
-            pool.name in probed
-            and not member.set_up
-            and member.instance.extensions is not None
-            and extension_progress(pool, member).state is ExtensionState.UNKNOWN
-        ):
-            yield member.name

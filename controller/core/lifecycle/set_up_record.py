@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
+from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import serial_of
-from controller.core.model.set_up import format_set_up, has_failed_extension
+from controller.core.model.set_up import format_set_up
 from controller.core.model.steps import Create, Install
 from controller.core.model.tags import SET_UP
 from controller.core.rollout.versions import known_templates

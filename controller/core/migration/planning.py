@@ -11,7 +11,6 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import count_members
-from controller.core.lifecycle.backend_health import unproven_for_migration
 from controller.core.migration import share
 from controller.core.migration.old_vm import MarkedVm, Next
 from controller.core.migration.record import (
@@ -145,7 +144,6 @@ def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the new VMs that serve, and that no other work is about to take out of service."""
     busy = {one.name for one in draft.deleted} | context.disruption_records.keys()
     busy |= {one.instance for one in draft.steps if isinstance(one, Operate | Traffic)}
-    busy.update(unproven_for_migration(context))
     return sum(
         context.serving[one.name] is Answer.YES and one.name not in busy
         for one in context.by_phase.active

@@ -1,16 +1,22 @@
-"""What the state that Azure shows says about a VM: its phase, whether it serves, and whether it has ever run.
+"""What the state that Azure shows says about a VM: its phase and whether it has ever run. Also the values of availability.
 
-Nothing of this is stored. Other modules do not read power states, provisioning states and failures themselves, so that
-all of them get the same answer. An answer can be "unknown": each rule defines what that means for it.
+Nothing of this is stored. ``lifecycle/availability.py`` decides whether a VM is available, from the phase and the other
+sources. An answer can be "unknown": each rule defines what that means for it.
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from providers.azure_errors import AllocationFailure, allocation_failure, vm_was_started
+from providers.azure_errors import (
+    AllocationFailure,
+    allocation_failure,
+    is_extension_failure,
+    vm_was_started,
+)
 from providers.base import Health, PowerState, Priority, ProvisioningState
 
 if TYPE_CHECKING:
@@ -57,6 +63,80 @@ class Phase(StrEnum):
     DELETING = "Deleting"
 
 
+class AvailabilityState(StrEnum):
+    """Only an available VM counts as serving, and only an unavailable one is repaired."""
+
+    AVAILABLE = "Available"
+    STARTING = "Starting"
+    UNAVAILABLE = "Unavailable"
+    UNKNOWN = "Unknown"
+
+
+class AvailabilitySource(StrEnum):
+    """What gives evidence about a VM."""
+
+    AZURE = "Azure"
+    EXTENSIONS = "Extensions"
+    HEALTH = "HealthExtension"
+    ADMIT_HOOK = "AdmitHook"
+    BACKEND_HEALTH = "BackendHealth"
+    IDLE_METRIC = "IdleMetric"
+
+
+@dataclass(frozen=True, slots=True)
+class Availability:
+    """The availability of one VM in one pass. Drains do not change it.
+
+    Attributes:
+        state: The result.
+        phase: What Azure alone shows.
+        source: The first source that does not confirm the VM; None if it is available.
+        cause: What that source says, as a sentence that names it.
+        since: Since when it is known not to be available; None if no time counts against it.
+        is_unheard: The source confirms too few VMs to say anything about this one.
+        overdue_at: When a VM that stays unknown needs a person; None in other states.
+    """
+
+    state: AvailabilityState
+    phase: Phase = Phase.RUNNING
+    source: AvailabilitySource | None = None
+    cause: str = ""
+    since: datetime | None = None
+    is_unheard: bool = False
+    overdue_at: datetime | None = None
+
+    @property
+    def is_available(self) -> bool:
+        """Whether every source that applies confirms the VM."""
+        return self.state is AvailabilityState.AVAILABLE
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether no source objects, and one may still answer in time."""
+        return self.state is AvailabilityState.STARTING
+
+    @property
+    def is_unavailable(self) -> bool:
+        """Whether Azure's own state or the health extension says that the VM does not work."""
+        return self.state is AvailabilityState.UNAVAILABLE
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether another source does not confirm the VM, or one is silent past the deadline or cannot be read."""
+        return self.state is AvailabilityState.UNKNOWN
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether Azure shows no failure, and yet the VM is starting or unknown."""
+        return self.phase is Phase.RUNNING and (self.is_starting or self.is_unknown)
+
+    def is_overdue(self, now: datetime) -> bool:
+        """Whether the VM has been unknown beyond the grace period."""
+        return self.overdue_at is not None and self.overdue_at <= now
+
+
+AVAILABLE = Availability(AvailabilityState.AVAILABLE)
+
 NOT_SERVING = frozenset(
     {
         Phase.UNHEALTHY,
@@ -100,15 +180,32 @@ def classify(instance: Instance, now: datetime) -> Phase:
         return Phase.DELETING
     if state is ProvisioningState.CREATING:
         return Phase.HUNG if _is_hung(instance, now) else Phase.CREATING
-    if state in _FAILED:
+    if state in _FAILED and not is_provisioned(instance):
         return _failed_phase(instance, now)
     if instance.power_state in _DEALLOCATED:
         return Phase.EVICTED if _is_evicted(instance) else Phase.STOPPED
     return Phase.STOPPED if instance.power_state in _OFF else _running_phase(instance)
 
 
+def is_provisioned(instance: Instance) -> bool:
+    """Whether the last operation on a VM has succeeded, or has failed only for extensions that the spec does not have."""
+    if instance.provisioning_state not in _FAILED:
+        return instance.provisioning_state is _SUCCEEDED
+    is_for_extension = instance.failure is not None and is_extension_failure(instance.failure.code)
+    has_foreign = any(extension.is_foreign for extension in instance.extensions or ())
+    return is_for_extension and has_foreign and not has_failed_extension(instance)
+
+
+def has_failed_extension(instance: Instance) -> bool:
+    """Whether an extension of a VM has failed, other than one that the spec does not have."""
+    return any(
+        extension.state in _FAILED and not extension.is_foreign
+        for extension in instance.extensions or ()
+    )
+
+
 def is_normal(instance: Instance) -> bool:
-    """Whether a VM runs and serves at any time of a pass, and shows no failure. Most VMs do, so searches for others skip it."""
+    """Whether Azure shows a VM as running at any time of a pass, and shows no failure. Most VMs do, so searches for others skip it."""
     return (
         instance.provisioning_state is _SUCCEEDED
         and instance.power_state is _POWERED
@@ -119,7 +216,7 @@ def is_normal(instance: Instance) -> bool:
 
 
 def serves(instance: Instance, now: datetime) -> Answer:
-    """Whether a VM serves: it is running, and healthy if its health is reported.
+    """Whether a VM serves as far as Azure alone shows, without the spec: for the guard, and before a VM has a pool.
 
     Unknown: it is running but an operation or extension has failed, its health is not known yet, or Azure shows no
     power state.
@@ -187,8 +284,7 @@ def _running_phase(instance: Instance) -> Phase:
     if instance.health is _UNHEALTHY:
         return Phase.UNHEALTHY
     # In recorded Azure responses the VM itself is Succeeded although one of its extensions has failed.
-    extensions = instance.extensions
-    if extensions and any(one.state in _FAILED for one in extensions):
+    if instance.extensions and has_failed_extension(instance):
         return Phase.DEGRADED
     return _RUNNING
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from controller.core.model.spot_notices import Notices
     from controller.core.model.waves import Policy
     from controller.spec.values import Action, Fleet, Hold, PoolVersion, Template
-    from providers.base import Catalog, Instance, Lock, OrphanedResource, Priority, ScaleSet
+    from providers.base import Catalog, Health, Instance, Lock, OrphanedResource, Priority, ScaleSet
     from providers.migration import OldSet
     from providers.slots import SlotResource
 
@@ -78,7 +78,7 @@ class Member:
     name: str = field(init=False, repr=False, compare=False)
     """The name of the VM, which is also its instance ID. It is no property, because a plan reads it a hundred times."""
     is_normal: bool = field(init=False, repr=False, compare=False)
-    """Whether it runs, serves and shows no failure."""
+    """Whether Azure shows it as running and without a failure. Other sources may still doubt it."""
 
     def __post_init__(self) -> None:
         _set_name(self, self.instance.name)
@@ -233,7 +233,9 @@ class Memory:
         owned_by_deleted: ARM ids in lower case of NICs and disks that Azure deletes together with a VM, as read immediately
             before this process deleted the VM, with the name of that VM.
         failed_deletes: VMs whose deletion failed after Azure had accepted it.
-        not_serving_since: The phase of each VM that does not certainly serve, and when it was first observed in it.
+        not_serving_since: The phase of each VM that does not run or fails a probe, and when it was first observed in it.
+        unconfirmed_since: Since when each other VM has been starting or unknown.
+        health_reports: The health of VMs for which the list shows none, and when it was read by name.
         is_first_pass: Whether the latest observation is the first of this process; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
         hook_answers: The latest answers of hooks.
@@ -269,6 +271,8 @@ class Memory:
     failed_deletes: tuple[FailedDelete, ...] = ()
     answered_reservation: datetime | None = None
     not_serving_since: tuple[tuple[str, Phase, datetime], ...] = ()
+    unconfirmed_since: tuple[tuple[str, datetime], ...] = ()
+    health_reports: tuple[tuple[str, Health, datetime], ...] = ()
     is_first_pass: bool | None = None
     outages: tuple[tuple[str, datetime], ...] = ()
     hook_answers: tuple[HookAnswer, ...] = ()
@@ -427,7 +431,7 @@ class Observed:
 
     @property
     def abnormal(self) -> tuple[Member, ...]:
-        """Those of ``owned`` that do not certainly serve, or show a failure."""
+        """Those of ``owned`` that Azure does not show as running, or with a failure."""
         return self.cached(
             "abnormal", lambda: tuple([one for one in self.owned if not one.is_normal])
         )

@@ -12,8 +12,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
+from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import format_ranges, parse_ranges, serial_of
-from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -23,8 +23,6 @@ if TYPE_CHECKING:
 
 MAX_SETUP_TIME = timedelta(hours=1)
 """How long version 0.1 took at most to install all extensions of a new VM, if it ran all the time."""
-
-_FAILED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,12 +44,6 @@ def format_set_up(below: int, pending: Collection[int]) -> str:
     text = format_ranges(pending, tags.VALUE_LIMIT - len(f"{below};"))
     below = min({*pending} - parse_ranges(text), default=below)
     return f"{below};{text}" if text else f"{below}"
-
-
-def has_failed_extension(instance: Instance) -> bool:
-    """Whether an extension of a VM has failed."""
-    extensions = instance.extensions
-    return any(one.state in _FAILED for one in extensions) if extensions else False
 
 
 def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from datetime import datetime
 
+    from controller.core.model.availability import Availability
     from controller.core.model.disruptions import Disruption, MigrationProgress, PoolRollout
     from controller.core.model.hooks import HookCall
     from controller.core.model.prices import PlanCost
@@ -349,6 +350,7 @@ class Plan:
         rollouts: How far the rollout of each pool is; empty if the spec wants no rollouts.
         warming: VMs on their way into or out of a warm pool.
         unadmitted: VMs that run and that the ``admit`` hook has not confirmed, with its answer.
+        not_available: The members that are starting, unavailable or unknown, by name.
         released: Whether the spec releases the fleet: its VMs are kept and no longer managed.
         companions: Changes of data collection rules and backups, for which no step waits.
         migration: The progress of the migration; None without one.
@@ -396,6 +398,7 @@ class Plan:
     records: tuple[tuple[str, str], ...] = ()
     outages: tuple[str, ...] = ()
     unadmitted: tuple[Blocked, ...] = ()
+    not_available: Mapping[str, Availability] = field(default_factory=dict, hash=False)
     warming: tuple[str, ...] = ()
     cost: PlanCost | None = None
     migration: MigrationProgress | None = None

@@ -13,11 +13,10 @@ from controller.core.model.availability import (
     classify,
     depends_on_unknown_power,
     is_being_stopped,
-    serves,
 )
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.protection import admitted, disruption_blockers
+from controller.core.protection import disruption_blockers
 from controller.core.rollout import members, outage, versions
 from controller.core.rollout.progress import MAX_COUNTED, Pause, State
 from controller.spec.values import Action, OnFailure, ReplacePolicy
@@ -85,7 +84,7 @@ def is_excused(context: PlanningContext, member: Member) -> bool:
     )
     is_unseen = depends_on_unknown_power(found)
     is_off = is_being_stopped(found) or disruption_blockers.is_off_on_purpose(context, member)
-    is_unheard = admitted.lacks_majority(context) and serves(found, context.now) is Answer.YES
+    is_unheard = context.availability[member.name].is_unheard
     return bool(is_restarted or is_unseen or is_off or is_unheard)
 
 

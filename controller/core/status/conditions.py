@@ -18,7 +18,7 @@ from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.availability import Phase
 from controller.core.model.conditions import TYPES, WARNING_TYPES, Condition, ConditionStatus
 from controller.core.model.phrases import some
-from controller.core.status.spec_match import DRAINED, INSTANCES_NEED_PERSON
+from controller.core.status.spec_match import AVAILABILITY_UNKNOWN, DRAINED, INSTANCES_NEED_PERSON
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -47,7 +47,11 @@ _NEED_OBSERVATION = ("Ready", "Reconciling", "SpreadSatisfied", *TYPES[6:])
 _ABOUT_VMS = frozenset({*INSTANCES_NEED_PERSON, DRAINED})
 """Reasons of Stalled that need no attention by themselves: a person may have stopped or drained the VMs on purpose."""
 
-_ATTENTION_REASONS = {Phase.UNHEALTHY: "InstancesUnhealthy", Phase.STOPPED: "InstancesStopped"}
+_ATTENTION_REASONS = {
+    Phase.UNHEALTHY: "InstancesUnhealthy",
+    Phase.STOPPED: "InstancesStopped",
+    Phase.RUNNING: AVAILABILITY_UNKNOWN,
+}
 _VM_REASONS = frozenset({*_ATTENTION_REASONS.values(), "InstancesFailed"})
 
 NOT_OBSERVED_HERE = "NotLookedAt"
@@ -238,6 +242,8 @@ def _needs_attention(
     reason = _ATTENTION_REASONS.get(found[0].phase, "InstancesFailed")
     names = some([one.instance for one in found])
     words = f"{names} {'needs' if len(found) == 1 else 'need'} a person"
+    if unknown := next((problem for problem in found if problem.phase is Phase.RUNNING), None):
+        words += f"; {unknown.instance}: {unknown.cause}"
     return Condition(name, ConditionStatus.TRUE, reason, words)
 
 

@@ -316,6 +316,7 @@ def _extensions(context: PlanningContext) -> Iterator[str]:
                 if member.set_up
                 else "to have it installed again, remove it from the VM"
             )
+            remedy = "it is not in the spec, so that changes nothing" if one.is_foreign else remedy
             words = f"extension {one.name} failed ({code}); {remedy}"
             failed.setdefault(words, []).append(member.name)
         for name in extensions.removed(context.pools[member.name], member):

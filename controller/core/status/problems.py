@@ -1,4 +1,4 @@
-"""The unhealthy, stopped and failed VMs of a fleet: the cause, since when, and whether a person has to act."""
+"""The unhealthy, stopped, failed and unknown VMs of a fleet: the cause, since when, and whether a person has to act."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.lifecycle import extensions
-from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase, classify
+from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase
 from controller.core.model.conditions import ConditionStatus
 from controller.core.protection.limits import is_observe_only
 from controller.core.status.remedies import remedy_of
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+    from controller.core.model.availability import Availability
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.core.status.status import Status
@@ -27,11 +28,6 @@ if TYPE_CHECKING:
 PROBLEM_PHASES = NOT_SERVING | {Phase.DEGRADED}
 
 _FAILED = frozenset({Phase.FAILED, Phase.DEGRADED, Phase.FAILED_CREATE})
-_CAUSES = {
-    Phase.UNHEALTHY: "the Application Health extension reports it as unhealthy",
-    Phase.EVICTED: "Azure evicted this Spot VM",
-    Phase.HUNG: "its creation has not completed in time",
-}
 
 
 def with_problems(
@@ -46,8 +42,14 @@ def with_problems(
     ``first_seen`` says when VMs were first observed in a phase. Of several times for one VM, the earliest counts.
     """
     now = observed.observed_at
-    phases = ((one, classify(one.instance, now)) for one in observed.abnormal)
-    found = [(member, phase) for member, phase in phases if phase in PROBLEM_PHASES]
+    problematic = {
+        name: judged
+        for name, judged in plan.not_available.items()
+        if judged.phase in PROBLEM_PHASES or judged.is_unknown
+    }
+    found = (
+        [member for member in observed.owned if member.name in problematic] if problematic else []
+    )
     if not found:
         return status
     earliest = {(name, phase): at for name, phase, at in sorted(first_seen, reverse=True)}
@@ -57,10 +59,12 @@ def with_problems(
         one.type == "Ready" and one.status is ConditionStatus.TRUE for one in status.conditions
     )
     problems = []
-    for member, phase in found:
-        record = records.get(member.name)
+    for member in found:
+        record, judged = records.get(member.name), problematic[member.name]
+        phase = judged.phase
         on_request = phase is Phase.STOPPED and record is not None and record.is_by_person
-        problem = _problem(member, phase, earliest.get((member.name, phase)), now, on_request)
+        seen = judged.since if judged.is_unconfirmed else earliest.get((member.name, phase))
+        problem = _problem(member, judged, seen, now, on_request)
         remedy = remedy_of(fleet, plan, member, now, on_request=on_request)
         # An evicted or failed VM that is kept does no harm if another one has taken its place.
         is_replaced = is_ready and phase in FAILED_OR_EVICTED
@@ -76,26 +80,30 @@ def failure_of(instance: Instance) -> Failure | None:
 
 
 def _problem(
-    member: Member, phase: Phase, seen: datetime | None, now: datetime, on_request: bool
+    member: Member, judged: Availability, seen: datetime | None, now: datetime, on_request: bool
 ) -> MemberProblem:
-    instance = member.instance
+    instance, phase = member.instance, judged.phase
     failure = failure_of(instance) if phase in _FAILED else None
     began = instance.created_at if phase is Phase.HUNG else failure and failure.at
     return MemberProblem(
         instance=member.name,
         phase=phase,
-        cause=_cause(instance, phase, failure, on_request=on_request),
+        cause=_cause(instance, judged, failure, on_request=on_request),
         since=began or (seen if seen and seen < now else None),
         is_exact=began is not None,
         failure=failure,
     )
 
 
-def _cause(instance: Instance, phase: Phase, failure: Failure | None, *, on_request: bool) -> str:
+def _cause(
+    instance: Instance, judged: Availability, failure: Failure | None, *, on_request: bool
+) -> str:
     if failure is not None:
         return f"{failure.code}: {' '.join(failure.message.split())}"
-    if phase is not Phase.STOPPED:
-        return _CAUSES.get(phase, "its last operation failed, and Azure gives no reason")
+    if judged.phase in _FAILED:
+        return "its last operation failed, and Azure gives no reason"
+    if judged.phase is not Phase.STOPPED:
+        return judged.cause
     is_deallocated = instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
     if on_request:
         return f"a person ran `evenkeel {'deallocate' if is_deallocated else 'stop'}`"

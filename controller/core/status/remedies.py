@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_notes
 from controller.core.lifecycle import extensions
-from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify, is_being_stopped
+from controller.core.model.availability import (
+    AVAILABLE,
+    FAILED_OR_EVICTED,
+    Phase,
+    classify,
+    is_being_stopped,
+)
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.protection.data_disks import data_disks_deleted_with
@@ -105,6 +111,9 @@ def _later(plan: Plan, member: Member, phase: Phase, now: datetime) -> Remedy | 
     )
     if is_on_trial and phase is not Phase.STOPPED and not member.adopted:
         return Remedy("the rollout waits for it, and pauses or rolls back if it does not recover")
+    judged = plan.not_available.get(member.name, AVAILABLE)
+    if judged.is_unconfirmed and not judged.is_overdue(now):
+        return Remedy("it may still be confirmed; until then it does not count as available")
     created = member.instance.created_at
     is_new = created is not None and now - created < disruption_notes.PROGRESS_DEADLINE
     if phase is Phase.UNHEALTHY and is_new:
@@ -119,9 +128,12 @@ def _by_hand(fleet: Fleet, member: Member, phase: Phase) -> str:
     replace = f"replace it with `evenkeel replace {target}{option}`{loss}"
     can_repair = fleet.repair is None and not member.adopted
     automatic = ". With `spec.repair`, Evenkeel repairs such VMs" if can_repair else ""
+    if phase is Phase.RUNNING:
+        return f"check the VM and what reports on it: Evenkeel repairs no VM whose availability is unknown. If the VM is broken, {replace}"
     if phase is Phase.UNHEALTHY:
         return f"restart it with `evenkeel restart {target}`, or {replace}{automatic}"
-    if phase is Phase.DEGRADED and (failed := extensions.failed(member.instance)):
+    failed = [found for found in extensions.failed(member.instance) if not found.is_foreign]
+    if phase is Phase.DEGRADED and failed:
         return f"repair extension {failed[0].name} on the VM, or {replace}"
     if phase is Phase.DEGRADED:
         return f"restart it with `evenkeel restart {target}`, or {replace}"

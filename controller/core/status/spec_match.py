@@ -12,15 +12,12 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.disruption_records import out_of_service
-from controller.core.lifecycle.extensions import template_extensions
-from controller.core.lifecycle.serving import member_serves
 from controller.core.model.availability import (
     LEAVING,
-    Answer,
+    AvailabilitySource,
     Phase,
     classify,
     is_being_stopped,
-    serves,
 )
 from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
@@ -48,7 +45,15 @@ MIGRATING = "Migrating"
 CANNOT_BE_CHANGED = "CannotBeChanged"
 APPROVAL_NEEDED = "ApprovalNeeded"
 DRAINED = "InstancesDrained"
+AVAILABILITY_UNKNOWN = "AvailabilityUnknown"
 
+_OUTSIDE_SOURCES = frozenset(
+    {
+        AvailabilitySource.ADMIT_HOOK,
+        AvailabilitySource.BACKEND_HEALTH,
+        AvailabilitySource.IDLE_METRIC,
+    }
+)
 _REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
 _BEHIND_OTHERS = frozenset(
     {
@@ -72,7 +77,9 @@ _NEEDS_PERSON = {
 }
 """Phases that Evenkeel does not end, because a VM may hold data: their reason, and the words for one VM and for several."""
 
-INSTANCES_NEED_PERSON = frozenset(reason for reason, *_ in _NEEDS_PERSON.values())
+INSTANCES_NEED_PERSON = frozenset(
+    {AVAILABILITY_UNKNOWN, *(reason for reason, *_ in _NEEDS_PERSON.values())}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,42 +99,34 @@ class Mismatch:
 
 @dataclass(frozen=True, slots=True)
 class Running:
-    """The VMs that certainly serve, and those of which it is unknown because Azure shows no power state.
+    """The VMs that are available and not drained, and those that run and lack only the word of an outside source.
 
     ``pools`` has the pool of each managed VM by its name. VMs of a removed pool have none. ``by_pool`` counts the VMs of
     both kinds by pool: those of one pool cannot replace those of another.
     """
 
     certain: tuple[Member, ...]
-    without_power_state: tuple[Member, ...]
+    unconfirmed: tuple[Member, ...]
     pools: Mapping[str, Pool]
     by_pool: Counter[str]
 
 
-def running_vms(fleet: Fleet, observed: Observed) -> Running:
+def running_vms(fleet: Fleet, observed: Observed, plan: Plan) -> Running:
     """Find the managed VMs that run."""
-    now = observed.observed_at
-    pools = assign_pools(fleet, observed.owned, now)
-    certain: list[Member] = []
-    without_power_state: list[Member] = []
-    out = out_of_service(observed)
-    has_extensions = any(map(template_extensions, fleet.pools))
-    for member in [one for one in observed.owned if one.name not in out]:
-        # The usual case.
-        if member.is_normal and not (has_extensions or member.template):
-            certain.append(member)
-            continue
-        pool = pools.get(member.name)
-        answer = member_serves(pool, member, now) if pool else serves(member.instance, now)
-        if answer is Answer.YES:
-            certain.append(member)
-        elif member.instance.power_state is PowerState.UNKNOWN and (
-            classify(member.instance, now) is Phase.RUNNING
-        ):
-            without_power_state.append(member)
-    both = (*certain, *without_power_state)
-    by_pool = Counter([pools[one.name].name for one in both if one.name in pools])
-    return Running(tuple(certain), tuple(without_power_state), pools, by_pool)
+    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    out, not_available = out_of_service(observed), plan.not_available
+    members = [member for member in observed.owned if member.name not in out]
+    certain = [member for member in members if member.name not in not_available]
+    # These are not missing: a broken hook or metric has a reason of its own.
+    doubted = {
+        name
+        for name, found in not_available.items()
+        if found.is_unconfirmed and (found.is_unheard or found.source in _OUTSIDE_SOURCES)
+    }
+    unconfirmed = [member for member in members if member.name in doubted]
+    both = (*certain, *unconfirmed)
+    by_pool = Counter([pools[member.name].name for member in both if member.name in pools])
+    return Running(tuple(certain), tuple(unconfirmed), pools, by_pool)
 
 
 def find_mismatches(
@@ -152,6 +151,7 @@ def find_mismatches(
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
         *_without_power_state(running),
+        *_unconfirmed(observed, plan),
     )
     return (*found, *_blocked(plan, is_explained=bool(found)))
 
@@ -178,7 +178,7 @@ def tag_differences(fleet: Fleet, observed: Observed) -> dict[str, tuple[str, ..
 
 
 def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...]]:
-    """Return the stopped and failed VMs that only a person can bring back, by phase.
+    """Return the stopped, failed and long unknown VMs that only a person can bring back, by phase.
 
     VMs that are replaced or deleted need no manual action.
     """
@@ -193,6 +193,9 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         is_kept = member.name not in leaving and not is_being_stopped(member.instance)
         if phase in _NEEDS_PERSON and is_kept:
             found.setdefault(phase, []).append(member.name)
+    for name, judged in plan.not_available.items():
+        if judged.is_unconfirmed and judged.is_overdue(now) and name not in leaving:
+            found.setdefault(Phase.RUNNING, []).append(name)
     return {phase: tuple(names) for phase, names in found.items()}
 
 
@@ -309,19 +312,21 @@ def will_change(plan: Plan) -> bool:
 
 def _needs_only_persons(observed: Observed, running: Running, plan: Plan) -> bool:
     """Whether all VMs exist, and only a person can bring back those that do not run."""
-    stopped = sum(len(names) for names in needing_person(observed, plan).values())
+    left = {name for names in needing_person(observed, plan).values() for name in names}
+    stopped = len(left - {member.name for member in running.unconfirmed})
     stopped += sum(
         one.stage is Stage.RESTING and one.action is Action.DRAIN for one in plan.disruptions
     )
-    present = len(running.certain) + len(running.without_power_state) + stopped
+    present = len(running.certain) + len(running.unconfirmed) + stopped
     return plan.observed == plan.desired <= present
 
 
 def _needing_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     for phase, names in needing_person(observed, plan).items():
-        reason, for_one, for_several = _NEEDS_PERSON[phase]
-        words = for_one if len(names) == 1 else for_several
-        yield Mismatch(reason, f"{some(names)} {words}", lasting=True)
+        if phase in _NEEDS_PERSON:
+            reason, for_one, for_several = _NEEDS_PERSON[phase]
+            words = for_one if len(names) == 1 else for_several
+            yield Mismatch(reason, f"{some(names)} {words}", lasting=True)
 
 
 def _unhealthy(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
@@ -353,7 +358,8 @@ def _unadmitted(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} not admitted: {first.detail}"
         stalls = all(one.until and one.until <= observed.observed_at for one in plan.unadmitted)
         words += "; no majority is admitted, so check the hook and the database" * stalls
-        yield Mismatch(first.reason.value, words, stalls=stalls)
+        lasting = set(names) <= set(needing_person(observed, plan).get(Phase.RUNNING, ()))
+        yield Mismatch(first.reason.value, words, lasting, stalls=stalls)
 
 
 def _fixed(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
@@ -396,8 +402,23 @@ def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
         yield Mismatch(OUTDATED, words, lasting=fleet.rebalance is None)
 
 
+def _unconfirmed(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """VMs that a source does not confirm, with what it says."""
+    overdue = set(needing_person(observed, plan).get(Phase.RUNNING, ()))
+    by_cause: dict[str, list[str]] = {}
+    for name, found in plan.not_available.items() if plan.desired else ():
+        # The other sources have reasons of their own, and a VM that they find starting is counted as missing.
+        is_in_metric = found.source is AvailabilitySource.IDLE_METRIC
+        is_in_guest = found.source in {AvailabilitySource.HEALTH, AvailabilitySource.EXTENSIONS}
+        if name in overdue or is_in_metric or (is_in_guest and found.is_unknown):
+            by_cause.setdefault(found.cause, []).append(name)
+    for cause, names in by_cause.items():
+        lasting = overdue.issuperset(names)
+        yield Mismatch(AVAILABILITY_UNKNOWN, f"{some(names)}: {cause}", lasting, unknown=True)
+
+
 def _without_power_state(running: Running) -> Iterator[Mismatch]:
-    count = len(running.without_power_state)
+    count = sum(member.instance.power_state is PowerState.UNKNOWN for member in running.unconfirmed)
     if count:
         words = f"Azure shows no power state for {counted(count, 'VM')}"
         yield Mismatch(Prevented.POWER_UNKNOWN.value, words, unknown=True)

@@ -162,7 +162,7 @@ class Status:
 def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
     """Compute the status of a fleet from the observation and the plan of one pass."""
     written, fleet = fleet, with_counts(as_it_exists(fleet, observed.scale_set), observed)
-    running = running_vms(fleet, observed)
+    running = running_vms(fleet, observed, plan)
     mismatches = find_mismatches(written, observed, plan, running)
     stalled, unavailable = _stalled(fleet, plan, mismatches), plan.companions.unavailable
     return Status(
@@ -319,7 +319,9 @@ def _stalled_by_vms(plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
             f"a replacement cannot be completed: {some(plan.broken_successors)} {verb} not serve"
         )
         return Condition("Stalled", ConditionStatus.TRUE, REPLACEMENT_STUCK, words)
-    stopped = [one for one in mismatches if one.reason in {*INSTANCES_NEED_PERSON, DRAINED}]
+    stopped = [
+        one for one in mismatches if one.lasting and one.reason in {*INSTANCES_NEED_PERSON, DRAINED}
+    ]
     if stopped and not (is_changing(plan) and will_change(plan)):
         words = "; ".join(one.message for one in stopped)
         return Condition("Stalled", ConditionStatus.TRUE, stopped[0].reason, words)

@@ -7,12 +7,14 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
+from controller.core.lifecycle.availability import first_boot_ends
 from controller.core.model import tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
@@ -69,4 +71,8 @@ def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None
     if classify(member.instance, context.now) is Phase.CREATING:
         words = "it is deallocated when it has been created"
         return DeletionBlocker(Prevented.IN_PROGRESS, words, context.now + _SOON)
+    is_running = member.instance.power_state is PowerState.RUNNING
+    if is_running and (end := first_boot_ends(context, context.pools[member.name], member)):
+        words = "its first boot may not have ended, and would not be repeated"
+        return DeletionBlocker(Prevented.IN_PROGRESS, words, end)
     return None

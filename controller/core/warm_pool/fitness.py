@@ -6,9 +6,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
+from controller.core.lifecycle.availability import availability_of
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
-from controller.core.lifecycle.serving import member_serves
-from controller.core.model.availability import CREATION_TIMEOUT, Answer
+from controller.core.model.availability import CREATION_TIMEOUT, is_provisioned
 from controller.core.model.serials import serial_of
 from controller.core.protection.deletion_blockers import hold_of
 from controller.core.protection.locks import read_only_lock
@@ -45,7 +45,8 @@ def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str |
         return "scaleIn.remove names it"
     kept, failure = is_kept(context, member), member.instance.failure
     is_retried = kept and failure and failure.at and context.now >= failure.at + _NEXT_START
-    if member.instance.provisioning_state in _FAILED and not is_retried:
+    has_failed = member.instance.provisioning_state in _FAILED
+    if has_failed and not (is_retried or is_provisioned(member.instance)):
         return (
             f"its last operation failed: {failure.code}" if failure else "its last operation failed"
         )
@@ -81,7 +82,7 @@ def broken_since(context: PlanningContext, pool: Pool, member: Member) -> dateti
     """Return since when a new VM should have served and does not. One that waits for an extension has not had its chance."""
     deadline = max(CREATION_TIMEOUT, progress_deadline(context.fleet))
     due_at = (member.instance.created_at or context.now) + deadline
-    if context.now <= due_at or member_serves(pool, member, context.now) is Answer.YES:
+    if context.now <= due_at or availability_of(context, pool, member).is_available:
         return None
     return None if extension_progress(pool, member).state is ExtensionState.DUE else due_at
 

@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.lifecycle import naming
+from controller.core.lifecycle.availability import first_boot_ends
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
 from controller.core.model import tags
 from controller.core.model.availability import Answer
@@ -116,6 +117,7 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     )
     return (
         (context.health[member.name] is Answer.YES or was_well)
+        and not first_boot_ends(context, pool, member)
         and member.instance.power_state is PowerState.RUNNING
         and extension_progress(pool, member).state is ExtensionState.COMPLETE
         and not (

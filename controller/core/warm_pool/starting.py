@@ -10,7 +10,15 @@ from typing import TYPE_CHECKING
 from controller.core.context.memory_updates import failure_of
 from controller.core.disruption import disruption_records
 from controller.core.model import unavailable_offerings
-from controller.core.model.availability import LEAVING, Answer, classify
+from controller.core.model.availability import (
+    LEAVING,
+    Answer,
+    Availability,
+    AvailabilitySource,
+    AvailabilityState,
+    Phase,
+    classify,
+)
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection import suspension
@@ -117,9 +125,16 @@ def with_pools(context: PlanningContext, pools: dict[str, Pool]) -> PlanningCont
     if not pools:
         return context
     off = dict.fromkeys(pools, Answer.NO)
+    starting = Availability(
+        AvailabilityState.STARTING,
+        Phase.STOPPED,
+        AvailabilitySource.AZURE,
+        "it comes from the warm pool",
+    )
     return replace(
         context,
         pools={**context.pools, **pools},
+        availability={**context.availability, **dict.fromkeys(pools, starting)},
         serving={**context.serving, **off},
         health={**context.health, **off},
     )

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 from controller.core.context import failed_deletions
 from controller.core.disruption import disruption_records
 from controller.core.lifecycle import extensions
-from controller.core.lifecycle.serving import member_serves
-from controller.core.model.availability import LEAVING, Answer, classify
+from controller.core.lifecycle.availability import availability_of, first_boot_ends
+from controller.core.model.availability import LEAVING, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.protection import suspension
@@ -146,7 +146,7 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
     broken_since = fitness.broken_since(context, pool, member)
     retry_at = broken_since + _NEXT_ATTEMPT if broken_since else None
     is_given_up = retry_at is not None and retry_at <= context.now
-    serves = member_serves(pool, member, context.now) is Answer.YES
+    is_available = availability_of(context, pool, member).is_available
     if has_failed or is_given_up or fitness.must_keep_running(context, member):
         warm_draft.release(member)
     elif retry_at:
@@ -155,7 +155,7 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
         warm_draft.draft.blocked.append(
             Blocked(Prevented.NOT_SERVING, detail, member.name, retry_at, optional=True)
         )
-    elif not serves:
+    elif not is_available or first_boot_ends(context, pool, member):
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Protocol
 from controller.core.acceptance.accepted_specs import superseded
 from controller.core.acceptance.first_part import is_harmless
 from controller.core.context.pending_deletions import after_clock_change, after_interrupted_pass
+from controller.core.lifecycle import health_reads
 from controller.core.model import manager
 from controller.core.model.observed import Memory
 from controller.core.model.tags import MANAGER
@@ -324,7 +325,10 @@ def _note_pass(
     """Update the read budget after a pass, and return the time until the fleet's next resync."""
     budgets, key = deps.budgets, state.key
     is_first = budgets.is_first(key)
-    budgets.set_observed(key, len(report.observed.members) if report.observed else None, pages)
+    observed = report.observed
+    if pages and observed:
+        pages += health_reads.as_pages(report.memory, observed.observed_at)
+    budgets.set_observed(key, len(observed.members) if observed else None, pages)
     budgets.set_watched(
         key, is_watched=bool(deps.watch and deps.watch.is_watched(key, fleet, report))
     )

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, cast
 from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.context import failed_deletions, memory_updates, pending_deletions
 from controller.core.disruption import reads
-from controller.core.lifecycle import unlisted
+from controller.core.lifecycle import extensions, health_reads, unlisted
 from controller.core.migration.record import read_record
 from controller.core.migration.state import needs_old_set
 from controller.core.model import tags, unavailable_offerings, young_spot
@@ -142,18 +142,21 @@ async def observe_fleet(
 
     observed = replace(observed, catalog=await read_with_retries(read_catalog, clock))
     known = unlisted.forget_if_outdated(fleet, observed, memory or Memory())
+    unreported = health_reads.unreported(fleet, observed)
     names = tuple(
         dict.fromkeys(
             (
                 *unlisted.names_to_read(fleet, observed, known),
                 *reads.names_to_read(fleet, observed, known),
+                *health_reads.names_to_read(unreported, known, observed.observed_at),
             )
         )
     )
     if names:
         found = await observe_members(fleet, provider, clock, names=names)
         observed = update_members(ref, observed, found, names)
-    observed = warm_pool.with_recovered(fleet, observed)
+    observed, known = health_reads.with_reports(observed, known, unreported, names)
+    observed = warm_pool.with_recovered(fleet, extensions.as_owned_by(fleet, observed))
     remembered = update_memory(observed, known, clock.now)
     observation = await _read_orphans(
         fleet, provider, clock, FleetObservation(fleet, observed, remembered)
@@ -295,7 +298,7 @@ async def observe_each_member(
     """
     names = [member.name for member in observed.owned]
     found = await observe_members(fleet, provider, clock, names=names)
-    return update_members(fleet.ref, observed, found, names)
+    return extensions.as_owned_by(fleet, update_members(fleet.ref, observed, found, names))
 
 
 async def observe_members(

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from controller.core.lifecycle import backend_health
+from controller.core.lifecycle import backend_health, extensions
 from controller.core.model import tag_values, tags
 from controller.core.plan import plan
 from controller.core.protection import limits
@@ -83,6 +83,7 @@ def _replayed(fleet: Fleet, observed: Observed) -> PassReport:
     memory = update_memory(observed, None, now)
     if fleet.update.rolling:
         observed = versions.with_versions(observed, versions.with_those_of_spec(fleet, ()))
+    observed = extensions.as_owned_by(fleet, observed)
     decided = plan(fleet, observed, memory, now)
     if backend_health.to_prove(fleet, observed):
         decided = replace(decided, notes=(*decided.notes, _NO_PROBES))

@@ -239,7 +239,7 @@ def _kinds(
 ) -> Iterator[tuple[str, Kind]]:
     """Yield the kind of each VM of a pool."""
     pools = assign_pools(seen.fleet, seen.observed.owned, seen.observed.observed_at)
-    serving = {one.name for one in running_vms(seen.fleet, seen.observed).certain}
+    serving = {one.name for one in running_vms(seen.fleet, seen.observed, plan).certain}
     work, outdated = {one.instance: one for one in plan.disruptions}, set(plan.rolling)
     deleted = accepted & set(plan.victims)
     for step in plan.creates:

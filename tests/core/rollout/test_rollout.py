@@ -11,12 +11,11 @@ import pytest
 
 from controller.core import guard
 from controller.core.context import scale_set_tags
-from controller.core.context.planning_context import build_context
 from controller.core.model import tag_values, tags
 from controller.core.model.observed import Member, Memory, Observed
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Plan
-from controller.core.plan import plan
+from controller.core.plan import observe_context, plan
 from controller.core.rollout.control import Command, after_command
 from controller.core.rollout.members import is_outdated
 from controller.core.rollout.progress import (
@@ -234,7 +233,7 @@ def test_pause_does_not_start_a_rollout() -> None:
     fleet, value = rolling(), ""
     for action in (Command.PAUSE, Command.PAUSE, Command.RESUME):
         seen = with_tags(observed(SIX), {tags.ROLLOUT: value})
-        value = after_command(build_context(fleet, seen, Memory(), NOW), action)
+        value = after_command(observe_context(fleet, seen, Memory(), NOW), action)
     assert State.IDLE in value
     assert plan_with({tags.ROLLOUT: value}).rolling == ()
 

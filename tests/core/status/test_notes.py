@@ -204,7 +204,7 @@ def test_failed_extension_without_reason_is_noted() -> None:
     broken = a_member(1, extensions=(Extension("agent", ProvisioningState.FAILED),))
     assert (
         "web-000001: extension agent failed (Azure gives no reason); "
-        "to have it installed again, remove it from the VM"
+        "it is not in the spec, so that changes nothing"
     ) in planned(1, broken).notes
 
 

@@ -35,7 +35,7 @@ def test_cutover_waits_for_probe(connect: Any, make: Any) -> None:
     fleet.edit(template=make(NEW))
     fleet.run(10)
     assert not fleet.sent("delete")
-    assert (fleet.last.status.ready, fleet.last.status.unreached) == (3, 1)
+    assert (fleet.last.status.ready, fleet.last.status.missing) == (2, 0)
     assert (
         f"shop/web does not show these new VMs as healthy, so they do not count as available: {vm(3)}"
         in fleet.said
