@@ -16,7 +16,7 @@ from controller.core.acceptance import without_spec
 from controller.core.autoscale import frozen
 from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.companions.planning import with_companions
-from controller.core.context import failed_deletions, pending_deletions
+from controller.core.context import pending_deletions
 from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
 from controller.core.cost import planning as cost
@@ -29,6 +29,7 @@ from controller.core.disruption import (
 )
 from controller.core.disruption import quarantine_scale_in as quarantine_rules
 from controller.core.disruption.outcome import Outcomes
+from controller.core.gate import steps
 from controller.core.lifecycle import (
     adoption,
     drift,
@@ -177,11 +178,6 @@ def _find_room(context: PlanningContext, draft: PlanDraft) -> None:
         draft.giving_way = claims.giving_way(context, draft, creatable)
 
 
-def _continue_disruptions(context: PlanningContext, draft: PlanDraft) -> None:
-    outcomes = Outcomes(context, draft)
-    replacement.advance_work(outcomes, draft.active)
-
-
 def _empty_removed_pools(context: PlanningContext, draft: PlanDraft) -> None:
     for_quarantine = pool_changes.remove_members(
         context,
@@ -189,10 +185,6 @@ def _empty_removed_pools(context: PlanningContext, draft: PlanDraft) -> None:
         early=partial(scaling.removed_early, context, draft.active),
     )
     scale_in_drain.drain_for_quarantine(Outcomes(context, draft), for_quarantine)
-
-
-def _drain_before_deletion(context: PlanningContext, draft: PlanDraft) -> None:
-    scale_in_drain.drain_first(Outcomes(context, draft))
 
 
 def _refill_warm_pools(_context: PlanningContext, draft: PlanDraft) -> None:
@@ -250,7 +242,7 @@ PHASES = (
     PlanPhase("find room for blocked creations", Mode.NORMAL, _find_room),
     # --- Work on single VMs ---
     # After scaling: VMs that the scale-in deletes do not count as serving, and get no other work.
-    PlanPhase("continue replacements, repairs and restarts", Mode.NORMAL, _continue_disruptions),
+    PlanPhase("continue replacements, repairs and restarts", Mode.NORMAL, replacement.advance_work),
     # These three come after scaling and replacements, so that they tag no VM which those delete.
     PlanPhase("end the holds of VMs that run again", Mode.NORMAL, failed_instances.end_holds),
     PlanPhase(
@@ -259,8 +251,8 @@ PHASES = (
     PlanPhase("tag VMs with their pools", Mode.NORMAL, pool_changes.tag_members),
     # After scaling and replacements: a quorum fleet loses no voter while those take another out of service.
     PlanPhase("delete the VMs of removed pools", Mode.NORMAL, _empty_removed_pools),
-    # After the scale-in and removed pools: it withdraws their deletions of VMs that are not drained yet.
-    PlanPhase("drain VMs before their deletion", Mode.NORMAL, _drain_before_deletion),
+    # After the scale-in and removed pools: their VMs are deleted only when they are drained.
+    PlanPhase("drain VMs before their deletion", Mode.NORMAL, scale_in_drain.drain_first),
     # After replacements and drains: it stores their disruption records, and ends those that no phase has continued.
     PlanPhase("begin new disruptions and record all", Mode.NORMAL, record_updates.update_records),
     # After replacements, which put failed VMs into its record, and after the disruption records: their stages tell which drains are over.
@@ -283,6 +275,8 @@ PHASES = (
     PlanPhase("report drift", Mode.OBSERVE_ONLY | Mode.NORMAL, drift.report),
     # After drains and disruption records: it deallocates VMs that the scale-in would delete now, and adds to these records.
     PlanPhase("refill warm pools", Mode.NORMAL, _refill_warm_pools),
+    # After drains and warm pools, which decide that some admitted VMs are not deleted in this pass.
+    PlanPhase("delete the VMs that the gate has admitted", Mode.ANY, steps.add_deletions),
     # --- What follows from the steps so far ---
     # After failed VMs and repairs: it gets what they leave of the limit on deletions that no spec asks for.
     PlanPhase("delete orphaned resources", Mode.NORMAL, orphan_deletion.plan_cleanup),
@@ -315,9 +309,7 @@ PHASES = (
         partial(migration.migrate, acts=False),
         applies=migration.is_in_use,
     ),
-    # After all deletions of members: it withdraws those that have failed recently.
-    PlanPhase("postpone deletions that have failed", Mode.ANY, failed_deletions.postpone),
-    # After that: it judges the spread that the remaining deletions and the creations leave.
+    # It judges the spread that the deletions and the creations leave.
     PlanPhase("report spare VMs", Mode.ANY, spare.add_notes, applies=spare.is_wanted),
     # After all creations, including those for warm pools: they share the free addresses.
     PlanPhase(

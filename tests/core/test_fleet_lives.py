@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controller.core.disruption.floor import Floor
+from controller.core.gate import floor
 from tests.harness.fleet_life import FleetLife
 from tests.harness.rollout_life import RolloutLife
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
@@ -45,6 +45,6 @@ def test_planted_bug_is_found() -> None:
 @pytest.mark.slow
 def test_rollout_bug_is_found() -> None:
     """If replaced VMs are deleted before others serve, some life breaks a rule."""
-    bug = Bug("VMs are replaced at once", ((Floor, "shortage", lambda *_: None),))
+    bug = Bug("VMs are replaced at once", ((floor, "shortage", lambda *_: None),))
     with apply_bug(bug):
         assert any(FleetLife(seed).run() for seed in range(70, 90))

@@ -23,10 +23,10 @@ from controller.cli.handlers.scale_set_tags import (
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.core.disruption import disruption_records, drain, power
 from controller.core.disruption.actions import POWER_OPERATIONS
+from controller.core.gate import commands
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
-from controller.core.model.steps import Operate
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance
@@ -241,7 +241,7 @@ def _check(request: PowerRequest, context: PlanningContext, member: Member) -> N
             f"{member.name} was not changed: reimaging erases its OS disk",
             hint="to erase the disk and its data, add --erase-os-disk",
         )
-    why = power.refusal(context, member, request.action)
+    why = commands.refusal(context, member, request.action)
     if why and not request.force:
         raise CommandError(
             f"{member.name} was not changed: {why}", hint="to proceed anyway, add --force"
@@ -309,7 +309,7 @@ async def _send(
 ) -> None:
     operation = POWER_OPERATIONS[request.action]
     why = request.recording.sentence(f"{request.verb} was requested")
-    step = Operate(member.name, request.action, request.verb, Reason.ASKED, why, operation)
+    step = commands.operation(member, request.action, request.verb, why, operation)
     try:
         await access.provider_for(fleet, report, step).operate(fleet.ref, member.name, operation)
     except OutcomeUnknown as error:

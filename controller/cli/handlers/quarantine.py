@@ -18,6 +18,7 @@ from controller.core.disruption.quarantine_record import (
     format_entries,
     read_entries,
 )
+from controller.core.gate import commands
 from controller.core.model import tag_values
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import QUARANTINE
@@ -137,7 +138,7 @@ def _check_member(request: QuarantineRequest, context: PlanningContext, member: 
             f"{refused}: {why}",
             hint="to delete these disks and their data, add --delete-data-disks",
         )
-    if (why := power.refusal(context, member, Action.DRAIN)) and not request.force:
+    if (why := commands.refusal(context, member, Action.DRAIN)) and not request.force:
         raise CommandError(f"{refused}: {why}", hint="to proceed anyway, add --force")
 
 

@@ -13,10 +13,12 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import tags
 from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, DeleteSet, MarkSet, Victim
+from controller.core.model.steps import DeleteSet, MarkSet
 from controller.core.protection import deletion_blockers, suspension
 from controller.spec.values import Process
 from providers.base import ProvisioningState
@@ -80,8 +82,9 @@ def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
         return
     fleet, now = context.fleet, context.now
     since = marked_since(fleet, context.observed, now)
-    victims, kept = _victims(context, since or now)
-    draft.blocked += (*kept, *_unmanaged(context))
+    gate = Gate.for_clean_up(context, draft)
+    victims = [each for each in _proposals(context, since or now) if gate.admit_or_report(each)]
+    draft.blocked += _unmanaged(context)
     if since is None:
         draft.add_step(MarkSet(Reason.TOMBSTONE, _mark_reason(context), marked=True))
     due = (since or now) + hold_time(fleet)
@@ -90,10 +93,7 @@ def delete_fleet(context: PlanningContext, draft: PlanDraft) -> None:
         words = f"{begin}; state: Present cancels that"
         draft.blocked.append(Blocked(Prevented.TOMBSTONE_HOLD, words, until=due))
         return
-    if victims:
-        draft.add_step(Delete(Reason.TOMBSTONE, tuple(victims), inferred=False))
-        names = {victim.instance for victim in victims}
-        draft.deleted += [one for one in context.by_phase.live if one.name in names]
+    gate.delete(victims)
     if not context.observed.members:
         _delete_scale_set(context, draft)
 
@@ -152,17 +152,9 @@ def _mark_reason(context: PlanningContext) -> str:
     )
 
 
-def _victims(context: PlanningContext, since: datetime) -> tuple[list[Victim], list[Blocked]]:
+def _proposals(context: PlanningContext, since: datetime) -> list[Proposal]:
     why = f"the fleet is being deleted: state: Absent since {since:%Y-%m-%d %H:%M:%S} UTC"
-    victims: list[Victim] = []
-    kept: list[Blocked] = []
-    for member in context.by_phase.live:
-        found = context.blockers.by_name.get(member.name)
-        if found:
-            kept.append(Blocked(found.reason, found.detail, member.name, found.until))
-        else:
-            victims.append(Victim(member.name, why))
-    return victims, kept
+    return [Proposal(vm, Kind.CLEAN_UP, Reason.TOMBSTONE, why) for vm in context.by_phase.live]
 
 
 def _unmanaged(context: PlanningContext) -> Iterator[Blocked]:
@@ -191,7 +183,7 @@ def _hold_words(fleet: Fleet) -> str:
     return f"{minutes} minute" if minutes == 1 else f"{minutes} minutes"
 
 
-def _beginning(victims: Sequence[Victim], *, is_emptied: bool) -> str:
+def _beginning(victims: Sequence[Proposal], *, is_emptied: bool) -> str:
     """``3 VMs and the scale set will be deleted``. A VM that is kept keeps the scale set, too."""
     vms = f"{len(victims)} VM{'' if len(victims) == 1 else 's'}"
     if not is_emptied:

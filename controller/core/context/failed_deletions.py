@@ -16,7 +16,6 @@ from controller.core.model.reasons import Blocked, Prevented
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member, Memory, Observed
 
@@ -42,18 +41,6 @@ def blocker(context: PlanningContext, name: str) -> Blocked | None:
         if one.instance == name and one.until > context.now:
             return Blocked(Prevented.STUCK, one.detail, name, one.until)
     return None
-
-
-def postpone(context: PlanningContext, draft: PlanDraft) -> None:
-    """Remove the deletions that have to wait from the draft, and report why they failed."""
-    found = [blocker(context, member.name) for member in draft.deleted]
-    postponed = [blocked for blocked in found if blocked is not None]
-    if not postponed:
-        return
-    draft.blocked += postponed
-    waiting = {blocked.instance for blocked in postponed if blocked.instance}
-    draft.deleted = [member for member in draft.deleted if member.name not in waiting]
-    draft.withdraw_deletions(waiting)
 
 
 def _latest(before: FailedDelete | None, member: Member, now: datetime) -> FailedDelete | None:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import UNDECIDED
-from controller.core.model.steps import Delete
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
     from datetime import datetime
 
     from controller.core.context.planning_context import Decisions
     from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.gate.proposal import Proposal
     from controller.core.model.disruptions import Disruption, MigrationProgress
     from controller.core.model.hooks import HookCall
     from controller.core.model.observed import Member
@@ -43,7 +43,8 @@ class PlanDraft:
         disruption_records: The new disruption record of each VM that was decided about, by name; None removes it.
         disruption_tag: New value of ``evenkeel-leaving``, which has these records; None if it stays as it is.
         records: New values of other tags of the scale set.
-        deleted: VMs that the steps delete.
+        admitted: The proposals that the gate has admitted, by VM name.
+        deleted: Members that leave their pools in this pass.
         placed: New VMs of each pool.
         reachable: VMs by domain after the most even plan with as many creations and deletions.
         installing: VMs on which an extension is being installed.
@@ -71,6 +72,7 @@ class PlanDraft:
     disruption_records: dict[str, DisruptionRecord | None] = field(default_factory=dict)
     disruption_tag: str | None = None
     records: dict[str, str] = field(default_factory=dict)
+    admitted: dict[str, Proposal] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
     placed: list[tuple[Pool, PlacementResult]] = field(default_factory=list)
     reachable: Counter[str] = field(default_factory=Counter)
@@ -85,6 +87,7 @@ class PlanDraft:
     migration: MigrationProgress | None = None
     notes: list[str] = field(default_factory=list)
     _steps: list[Step] = field(default_factory=list, init=False)
+    _batches: list[tuple[int, Sequence[str]]] = field(default_factory=list, init=False)
 
     @property
     def steps(self) -> Sequence[Step]:
@@ -107,15 +110,13 @@ class PlanDraft:
         """Remove all steps of one kind."""
         self._steps = [step for step in self._steps if not isinstance(step, kind)]
 
-    def withdraw_deletions(self, names: Collection[str]) -> None:
-        """Take VMs out of the steps that delete them, and remove the steps that then delete none.
+    def add_batch(self, names: Sequence[str]) -> None:
+        """Keep the place after all other steps for the deletion of these VMs."""
+        self._batches.append((len(self._steps), names))
 
-        ``deleted`` stays as it is: a VM that is deallocated instead still leaves its pool.
-        """
-        remaining: list[Step] = []
-        for step in self._steps:
-            if not isinstance(step, Delete):
-                remaining.append(step)
-            elif victims := tuple(vm for vm in step.victims if vm.instance not in names):
-                remaining.append(replace(step, victims=victims))
-        self._steps = remaining
+    def fill_batches(self, build: Callable[[Sequence[str]], Iterable[Step]]) -> None:
+        """Put the steps of each batch into its place."""
+        while self._batches:
+            # The last one first, so that the places of the others stay right.
+            place, names = self._batches.pop()
+            self._steps[place:place] = build(names)

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.disruption_records import SETTLE_TIME, is_busy
+from controller.core.gate.proposal import Kind
+from controller.core.gate.steps import add_operation
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
 from controller.core.model import tag_values
 from controller.core.model.disruptions import Stage
@@ -53,7 +55,9 @@ def operate(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> Non
     template = member.template or context.pools[member.name].template
     request = POWER_OPERATIONS.get(record.action) or InstallPatches(template.os)
     what = _WHAT.get(record.action, record.action.lower())
-    outcomes.draft.add_step(Operate(member.name, record.action, what, one.reason, one.why, request))
+    add_operation(
+        outcomes.draft, replace(one.proposal(Kind.DECIDED), action=record.action), what, request
+    )
     outcomes.add(
         one, replace(record, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
     )
@@ -109,10 +113,7 @@ def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None
             # The count belongs to another template. It must be gone before the VM shows the new one.
             outcomes.add(one, replace(record, sent=0), stage)
             return
-        step = Operate(
-            member.name, Action.UPDATE, request.what, one.reason, one.why, request.operation
-        )
-        outcomes.draft.add_step(step)
+        add_operation(outcomes.draft, one.proposal(Kind.DECIDED), request.what, request.operation)
         outcomes.add(
             one, replace(record, acted_at=tag_values.next_minute(context.now)), Stage.IN_PROGRESS
         )

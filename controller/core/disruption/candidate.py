@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.failed_requests import is_repeated
 from controller.core.context.memory_updates import failure_of
 from controller.core.context.planning_context import once_per_context
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.spec.values import Action
 
@@ -62,6 +63,10 @@ class Candidate:
         if obstacle is None or effect <= self.effect:
             return self
         return replace(self, obstacle=obstacle, effect=effect, needs_person=needs_person)
+
+    def proposal(self, kind: Kind) -> Proposal:
+        """Return what the gate is asked."""
+        return Proposal(self.member, kind, self.reason, self.why, self.action)
 
     def has_begun(self, record: DisruptionRecord | None) -> bool:
         """Whether a record is for this work. A replacement continues if only its reason changes."""

@@ -16,12 +16,13 @@ from controller.core.disruption import (
     repair,
     requests,
     slots,
-    successor,
     windows,
 )
 from controller.core.disruption.budget import budget_of, restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.spot_notices import find_noticed
+from controller.core.disruption.work import helper_obstacle
+from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
@@ -190,7 +191,7 @@ def _lacking_helper(context: PlanningContext, one: Candidate) -> Blocked | None:
     pool = context.pools[one.member.name]
     budget = budget_of(context.fleet, pool)
     may_lack_one = pool.count > 1 and (budget.missing or not budget.is_strict)
-    return None if may_lack_one else successor.helper_obstacle(context)
+    return None if may_lack_one else helper_obstacle(context)
 
 
 def _with_room_for_substitute(context: PlanningContext, one: Candidate) -> Candidate:

@@ -16,7 +16,6 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Traffic
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.scaling.idle_workers import after_drain
 from controller.core.stateful.names import slot_key
@@ -42,11 +41,12 @@ _BEGINS = "the drain begins"
 class DrainState:
     """What a drain, or its undoing, waits for (None: it is complete), and what this pass does for it.
 
-    ``refused`` says why a load balancer cannot take part.
+    ``stops`` and ``allows`` are the backend pools to change. ``refused`` says why a load balancer cannot take part.
     """
 
     waits: Blocked | None = None
-    step: Traffic | None = None
+    stops: tuple[str, ...] = ()
+    allows: tuple[str, ...] = ()
     calls: tuple[HookCall, ...] = ()
     refused: str = ""
 
@@ -86,10 +86,8 @@ def draining(
         record = replace(record, drained_at=tag_values.next_minute(context.now))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
-        step = Traffic(member.name, pools.to_change, stops=True, reason=one.reason, why=one.why)
-        return record, DrainState(
-            Blocked(Prevented.DRAINING, "new connections are being stopped"), step
-        )
+        waits = Blocked(Prevented.DRAINING, "new connections are being stopped")
+        return record, DrainState(waits, stops=pools.to_change)
     if pools.unread:
         return record, DrainState(Blocked(Prevented.DRAINING, pools.unread))
     state = replace(_after_traffic(context, one, record, pools), refused=pools.refused)
@@ -178,7 +176,7 @@ def _by_hooks(
     return DrainState(calls=calls)
 
 
-def restoring(context: PlanningContext, member: Member, reason: Reason) -> DrainState:
+def restoring(context: PlanningContext, member: Member) -> DrainState:
     """Return how far a VM is back in service. Its hooks come first, so that it gets no connections before it is ready."""
     # The edit that ends the drain may have removed its hooks from the spec.
     called = (
@@ -205,10 +203,8 @@ def restoring(context: PlanningContext, member: Member, reason: Reason) -> Drain
             )
     pools = _pools(context, member, enabled=True)
     if pools.to_change:
-        step = Traffic(
-            member.name, pools.to_change, stops=False, reason=reason, why="its drain is undone"
-        )
-        return DrainState(Blocked(Prevented.DRAINING, "new connections are being allowed"), step)
+        waits = Blocked(Prevented.DRAINING, "new connections are being allowed")
+        return DrainState(waits, allows=pools.to_change)
     if pools.unread:
         return DrainState(Blocked(Prevented.DRAINING, pools.unread))
     is_down = any(

@@ -6,10 +6,14 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain
+from controller.core.disruption.work import successors
+from controller.core.gate import steps
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind
 from controller.core.model.disruptions import Disruption, Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.tags import REPLACES
 from controller.core.warm_pool import record as warm_pool
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -57,24 +61,23 @@ class Outcomes:
                 why=one.why,
                 stage=stage,
                 waits=waits,
-                successor=self.successors.get(name, ""),
+                successor=successors(context).get(name, ""),
                 needs_person=is_stuck or (one.needs_person and waits is one.obstacle),
                 is_kept=is_kept,
             )
         )
 
-    @property
-    def successors(self) -> dict[str | None, str]:
-        """The VMs that were created in place of others, by the names of these."""
-        active = self.context.by_phase.active
-        return self.context.cached(
-            "successors", lambda _: {vm.instance.tags.get(REPLACES): vm.name for vm in active}
-        )
+    def count_as_drained(self, one: Candidate, gate: Gate | None = None) -> None:
+        """Tell the gate about a drain that it cannot refuse: a person has begun it, or it is not undone yet."""
+        gate = gate or Gate.for_clean_up(self.context, self.draft)
+        gate.admit(replace(one.proposal(Kind.DECIDED), action=Action.DRAIN))
 
-    def carry_out(self, state: DrainState) -> None:
+    def carry_out(self, one: Candidate, state: DrainState) -> None:
         """Add the requests and the hook calls of a drain to the plan."""
-        if state.step:
-            self.draft.add_step(state.step)
+        if state.stops:
+            steps.stop_traffic(self.draft, one.member.name, state.stops)
+        if state.allows:
+            steps.allow_traffic(self.draft, one.member.name, state.allows, one.reason)
         self.draft.hook_calls += state.calls
         refusal = Blocked(
             Prevented.REFUSED, f"new connections are not stopped: {state.refused}", optional=True
@@ -90,8 +93,8 @@ class Outcomes:
             undone = record.undrained()
             self.add(one, undone, Stage.RESTORING if undone.restoring else stage, waits)
             return
-        state = drain.restoring(self.context, one.member, one.reason)
-        self.carry_out(state)
+        state = drain.restoring(self.context, one.member)
+        self.carry_out(one, state)
         if state.waits is None:
             self.add(one, replace(record, restoring=False), stage, waits)
         else:

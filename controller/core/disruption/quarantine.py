@@ -9,7 +9,6 @@ from dataclasses import replace
 from datetime import UTC, timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context import failed_deletions
 from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine_record import (
     MAX_VMS,
@@ -18,10 +17,11 @@ from controller.core.disruption.quarantine_record import (
     parse_entries,
     read_entries,
 )
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import tag_values
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Blocked, Reason
-from controller.core.model.steps import Delete, Victim
+from controller.core.model.reasons import Reason
 from controller.core.model.tags import QUARANTINE
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -73,7 +73,7 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
     stored = read_entries(observed)
     inside = {one.name for one in observed.quarantined}
     kept: list[Entry] = []
-    victims: list[Victim] = []
+    due: list[Member] = []
     for entry in _entries(context, draft).values():
         member = members.get(entry.key)
         if member is None:
@@ -92,9 +92,11 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
                 and entry == stored[entry.key]
                 and _is_due(context, draft, entry, member)
             ):
-                victims.append(Victim(member.name, "its quarantine has ended"))
-    if victims:
-        draft.add_step(Delete(Reason.QUARANTINE, tuple(victims), inferred=False))
+                due.append(member)
+    Gate.for_clean_up(context, draft).admit_and_delete(
+        (Proposal(vm, Kind.CLEAN_UP, Reason.QUARANTINE, "its quarantine has ended") for vm in due),
+        optional=True,
+    )
     text = format_entries(kept)
     draft.records.pop(QUARANTINE, None)
     if text != tag_values.read(observed, QUARANTINE):
@@ -130,12 +132,4 @@ def _is_due(context: PlanningContext, draft: PlanDraft, entry: Entry, member: Me
         end = f"{entry.until.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
         draft.notes.append(f"{member.name} is in quarantine{why}, and is deleted at {end}")
         return False
-    blocker = context.blockers.by_name.get(member.name)
-    blocked = (
-        Blocked(blocker.reason, blocker.detail, member.name, blocker.until)
-        if blocker
-        else failed_deletions.blocker(context, member.name)
-    )
-    if blocked:
-        draft.blocked.append(replace(blocked, optional=True))
-    return blocked is None
+    return True

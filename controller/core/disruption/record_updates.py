@@ -16,7 +16,7 @@ from controller.core.disruption.disruption_records import (
 from controller.core.disruption.outcome import Outcomes
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.model.steps import Operate
 from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
-
-_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
 def update_records(context: PlanningContext, draft: PlanDraft) -> None:
@@ -149,7 +147,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         and one.reason in {Reason.DRIFTED, Reason.UNHEALTHY, Reason.OPERATION}
     ):
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
-    if record and record.reason is one.reason and one.reason in _REPAIRS and record.acted_at:
+    if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
         outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
@@ -168,7 +166,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
 def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:
     """Whether only the record says what to do: a person has asked for it, or a repair would begin with its first action again."""
     return one.reason is Reason.ASKED or (
-        one.reason in _REPAIRS and obstacle.reason is Prevented.REFUSED
+        one.reason in REPAIRS and obstacle.reason is Prevented.REFUSED
     )
 
 
@@ -178,7 +176,8 @@ def _rest(outcomes: Outcomes, work: Work) -> None:
         outcomes.restore(one, record, Stage.RESTING, one.obstacle)
     elif record.action is Action.DRAIN:
         record, state = drain.draining(outcomes.context, one, record)
-        outcomes.carry_out(state)
+        outcomes.count_as_drained(one)
+        outcomes.carry_out(one, state)
         outcomes.add(
             one,
             record,
@@ -198,7 +197,7 @@ def _end(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
     back = Candidate(one.member, Reason.DRAIN_ENDED, "it no longer has to be drained", Action.DRAIN)
     if not record.restoring:
         outcomes.add(back, ended, Stage.RESTORING)
-    elif drain.restoring(outcomes.context, one.member, back.reason).waits is None:
+    elif drain.restoring(outcomes.context, one.member).waits is None:
         outcomes.disruption_records[one.member.name] = None
     else:
         outcomes.restore(back, ended, Stage.RESTORING, None)

@@ -19,7 +19,7 @@ from controller.core.disruption.work import (
 )
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -109,6 +109,8 @@ class RemainingBudget:
             {one.name: budget_of(fleet, one).total for one in fleet.pools}
         )
         self._left[None] = fleet_budget(fleet).total
+        # VMs that are down have as many places of their own, so that they never wait for work that waits for them.
+        self._left_for_down = self._left.copy()
         self._closed: Counter[str | None] = Counter()
         self._starting = Counter(context.pools[one.name].name for one in context.by_phase.creating)
         self._surplus = context.surplus()
@@ -140,12 +142,25 @@ class RemainingBudget:
         if obstacle is None and work is None:
             obstacle = self._begin(one, pool)
         if obstacle is None and not is_free:
-            self._left.subtract((pool, None))
+            self._places(one, work).subtract((pool, None))
+            if work and is_committed(work.record) and self._has_gone_down(one):
+                self._left_for_down.subtract((pool, None))
             if work:
                 self.take_substitute(one)
             if work and _waits_for_job(self._context, work):
                 self._closed.update((pool, None))
         return obstacle
+
+    def _is_down(self, one: Candidate) -> bool:
+        return self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS
+
+    def _has_gone_down(self, one: Candidate) -> bool:
+        """Whether a VM may be down because of the work on it, so that it uses a place of each kind."""
+        return self._is_down(one) and one.reason not in REPAIRS
+
+    def _places(self, one: Candidate, work: Work | None) -> Counter[str | None]:
+        may_have_served = work and is_committed(work.record) and one.reason not in REPAIRS
+        return self._left_for_down if self._is_down(one) and not may_have_served else self._left
 
     def take_substitute(self, one: Candidate) -> bool:
         """Count a surplus VM of the pool as the substitute of a marked one, and return whether there is one."""
@@ -165,8 +180,9 @@ class RemainingBudget:
             # A job can take hours, and an eviction does not wait. The surge and the floor still apply.
             left = self._left + self._closed
             return None if left[pool] and left[None] else _FULL
-        is_full = min(self._left[pool], self._left[None]) <= 0
-        return _FULL if is_full or self._lacks_surge(one, pool) else None
+        places = self._places(one, work)
+        lacks_surge = not self._is_down(one) and self._lacks_surge(one, pool)
+        return _FULL if lacks_surge or min(places[pool], places[None]) <= 0 else None
 
     def _lacks_surge(self, one: Candidate, pool: str) -> bool:
         """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""
@@ -183,7 +199,7 @@ class RemainingBudget:
         is_unprotected = (
             one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES
         )
-        if is_unprotected and self._left[pool] <= self._starting[pool]:
+        if is_unprotected and self._places(one, None)[pool] <= self._starting[pool]:
             return _STARTING
         if self._surplus[pool] > 0 and _leaves_gap(context, one):
             return _SURPLUS_FIRST

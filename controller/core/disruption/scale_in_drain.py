@@ -13,19 +13,20 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import drain, marking, remaining_budget
 from controller.core.disruption.candidate import Candidate
 from controller.core.disruption.disruption_records import DisruptionRecord, key_of
+from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.work import is_committed
+from controller.core.gate.steps import instead_of_deletion
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.outcome import Outcomes
     from controller.core.model.observed import Member
 
 _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
@@ -34,25 +35,21 @@ _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
 _RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
 
 
-def drain_first(outcomes: Outcomes) -> None:
-    """Take the VMs that are not drained yet out of the deletions."""
-    context, draft = outcomes.context, outcomes.draft
-    if context.fleet.drain is None:
+def drain_first(context: PlanningContext, draft: PlanDraft) -> None:
+    """Drain the VMs whose deletion is admitted. Only those that are drained are deleted in this pass."""
+    if context.fleet.drain is None or is_scale_in_unapproved(context):
         return
-    is_unapproved = is_scale_in_unapproved(context)
-    members = {one.name: one for one in draft.deleted}
     candidates = [
-        Candidate(members[victim.instance], step.reason, victim.why)
-        for step in draft.steps
-        if isinstance(step, Delete) and step.reason in _REASONS and not is_unapproved
-        for victim in step.victims
+        Candidate(proposal.member, proposal.reason, proposal.why)
+        for proposal in draft.admitted.values()
+        if proposal.reason in _REASONS
     ]
-    drainer = _Drainer(outcomes, _short_pools(context, members.keys()))
+    leaving = {member.name for member in draft.deleted}
+    drainer = _Drainer(Outcomes(context, draft), _short_pools(context, leaving))
     ordered = sorted(candidates, key=lambda one: _order(context, one.member.name))
     kept = {one.member.name for one in ordered if not drainer.is_drained(one)}
-    if not kept:
-        return
-    draft.withdraw_deletions(kept)
+    for name in kept:
+        instead_of_deletion(draft, name, Action.DRAIN)
     draft.deleted = [one for one in draft.deleted if one.name not in kept]
 
 
@@ -64,7 +61,8 @@ def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> Non
         if record and record.reason is Reason.ASKED and record.action is Action.DRAIN:
             one = Candidate(member, Reason.ASKED, "its quarantine was requested", Action.DRAIN)
             record, state = drain.draining(context, one, record)
-            outcomes.carry_out(state)
+            outcomes.count_as_drained(one)
+            outcomes.carry_out(one, state)
             outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)
 
 
@@ -133,7 +131,7 @@ class _Drainer:
             )
             if before.reason is Reason.SCALE_IN:
                 record, state = drain.draining(context, one, record)
-        outcomes.carry_out(state)
+        outcomes.carry_out(one, state)
         outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
         return state.waits is None
 

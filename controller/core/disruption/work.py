@@ -6,13 +6,16 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import successor
+from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.model import tags
-from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.protection.locks import describe_scope, scale_set_deletion_lock
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
     from controller.core.disruption.disruption_records import DisruptionRecord
@@ -35,6 +38,13 @@ class Work:
         """The VM."""
         return self.candidate.member
 
+    @property
+    def can_be_undrained(self) -> bool:
+        """Whether the VM is out of service only by its drain, which the controller may undo."""
+        return self.record.has_no_traffic and not (
+            self.record.acted_at or self.record.stays_drained
+        )
+
 
 def is_committed(record: DisruptionRecord) -> bool:
     """Whether a VM was taken out of service or is being changed, so that the work keeps its place."""
@@ -54,6 +64,12 @@ def is_overdue(context: PlanningContext, record: DisruptionRecord) -> bool:
     )
 
 
+@once_per_context
+def successors(context: PlanningContext) -> Mapping[str | None, str]:
+    """Return the VMs that were created in place of others, by the names of these."""
+    return {vm.instance.tags.get(tags.REPLACES): vm.name for vm in context.by_phase.active}
+
+
 def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
     """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
 
@@ -62,6 +78,17 @@ def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
         return any(found.instance.tags.get(tags.REPLACES) in facts.pools for found in members)
 
     return context.cached((has_substitutes, pool.name), find)
+
+
+@once_per_context
+def helper_obstacle(context: PlanningContext) -> Blocked | None:
+    """Return the lock that would keep a VM which only serves while another is restarted."""
+    ref = context.fleet.ref
+    lock = scale_set_deletion_lock(ref, context.observed.locks or ())
+    if lock is None:
+        return None
+    where = describe_scope(ref, lock.scope)
+    return Blocked(Prevented.LOCKED, f"{lock.level} lock {where} would keep an additional VM")
 
 
 def needs_substitute(context: PlanningContext, reason: Reason | None, action: Action) -> bool:
@@ -73,4 +100,4 @@ def needs_substitute(context: PlanningContext, reason: Reason | None, action: Ac
         return reason in REPLACEMENTS
     is_planned = reason in {Reason.OPERATION, Reason.MAINTENANCE}
     is_wanted = is_planned and restarts_with_substitute(context.fleet)
-    return is_wanted and successor.helper_obstacle(context) is None
+    return is_wanted and helper_obstacle(context) is None

@@ -14,12 +14,14 @@ started again.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context import failed_deletions
 from controller.core.context.memory_updates import failure_of
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind, Proposal
+from controller.core.gate.steps import add_operation
 from controller.core.model.availability import (
     CREATION_TIMEOUT,
     Answer,
@@ -31,9 +33,8 @@ from controller.core.model.availability import (
     surely_never_ran,
 )
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, Operate, Tag, Victim
+from controller.core.model.steps import Tag
 from controller.core.model.tags import HOLD
-from controller.core.protection import limits
 from controller.core.protection.locks import read_only_lock
 from controller.core.scaling import scaling
 from controller.spec.values import Action
@@ -57,71 +58,36 @@ _HOLDER = "evenkeel"
 """The owner in the holds of such VMs."""
 
 
-@dataclass(frozen=True, slots=True)
-class FailedRemoval:
-    """What happens to failed and evicted VMs.
-
-    Attributes:
-        steps: Deletions, and holds for VMs that were all deallocated at once.
-        deleted: VMs that the steps delete.
-        counted: VMs that may still run, so that they are not replaced, and those that the scale-in deletes.
-        undeleted_failures: VMs that are kept and certainly off. They are replaced.
-        blocked: Why each of the kept VMs is not deleted.
-    """
-
-    steps: tuple[Delete | Tag, ...]
-    deleted: tuple[Member, ...]
-    counted: tuple[Member, ...]
-    undeleted_failures: tuple[Member, ...]
-    blocked: tuple[Blocked, ...]
-
-
 def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
-    """Add the deletions of failed VMs, and decide which of the others keep their places in their pools."""
-    removal = remove(context)
-    draft.add_steps(removal.steps)
-    draft.blocked += removal.blocked
-    draft.deleted += removal.deleted
-    draft.active = sorted(context.by_phase.active + removal.counted, key=lambda vm: vm.name)
-    draft.decisions = replace(draft.decisions, undeleted_failures=removal.undeleted_failures)
-
-
-def remove(context: PlanningContext) -> FailedRemoval:
-    """Decide which failed VMs are deleted in this pass."""
+    """Delete failed VMs, and decide which of the others keep their places in their pools: those that may still run."""
+    draft.active = context.by_phase.active
     if not context.by_phase.failed:
-        return FailedRemoval((), (), (), (), ())
-    switched_off = _is_switched_off(context)
-    is_complete = not any(is_being_stopped(one.instance) for one in context.by_phase.active)
-    room = limits.inferred_cap(context.fleet.limits, context.size)
-    deleted: list[Member] = []
+        return
+    gate, switched_off = Gate.for_clean_up(context, draft), _is_switched_off(context)
+    is_complete = not any(is_being_stopped(vm.instance) for vm in context.by_phase.active)
+    admitted: list[Proposal] = []
     counted: list[Member] = []
-    undeleted_failures: list[Member] = []
+    replaced: list[Member] = []
     held: list[Member] = []
-    blocked: list[Blocked] = []
     for member in context.by_phase.failed:
+        proposal = _proposal(context, member)
         if _is_unwanted(context, member):
             counted.append(member)
-            continue
-        if switched_off and _may_hold(context, member):
+        elif switched_off and _may_hold(context, member):
             # While others are still being stopped, it is too early to replace any.
             (held if is_complete else counted).append(member)
-            continue
-        blocker = _blocker(context, member, room)
-        if blocker is None:
-            room -= _is_inferred(context, member)
-            deleted.append(member)
-            continue
-        is_off = is_surely_off(member.instance, context.now)
-        (undeleted_failures if is_off else counted).append(member)
-        # It is replaced, so the fleet matches its spec without the deletion.
-        blocked.append(replace(blocker, optional=is_off))
-    return FailedRemoval(
-        steps=(*_holds(context, held), *_steps(context, deleted)),
-        deleted=tuple(deleted),
-        counted=tuple(counted),
-        undeleted_failures=(*undeleted_failures, *held),
-        blocked=tuple(blocked),
-    )
+        elif refusal := _doubt(context, member) or gate.admit(proposal):
+            is_off = is_surely_off(member.instance, context.now)
+            (replaced if is_off else counted).append(member)
+            # It is replaced, so the fleet matches its spec without the deletion.
+            draft.blocked.append(replace(refusal, instance=member.name, optional=is_off))
+        else:
+            admitted.append(proposal)
+    draft.add_steps(_holds(context, held))
+    admitted.sort(key=lambda each: (each.reason is Reason.EVICTED, Kind.INFERRED in each.kind))
+    gate.delete(admitted)
+    draft.active = sorted((*context.by_phase.active, *counted), key=lambda vm: vm.name)
+    draft.decisions = replace(draft.decisions, undeleted_failures=(*replaced, *held))
 
 
 def start_held_vms(context: PlanningContext, draft: PlanDraft, counted: Sequence[Member]) -> bool:
@@ -139,10 +105,8 @@ def start_held_vms(context: PlanningContext, draft: PlanDraft, counted: Sequence
     why = "it was evicted, and uses the quota or address that its replacement would need"
     for member in _missed(context, draft, counted, held)[:number]:
         if _may_start(context, member):
-            request = PowerOperation.START
-            draft.add_step(
-                Operate(member.name, Action.START, "start", Reason.ALL_STOPPED, why, request)
-            )
+            proposal = Proposal(member, Kind.DECIDED, Reason.ALL_STOPPED, why, Action.START)
+            add_operation(draft, proposal, "start", PowerOperation.START)
     return number > 0
 
 
@@ -255,38 +219,27 @@ def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]
         yield Tag(member.name, {HOLD: value}, Reason.ALL_STOPPED, why)
 
 
-def _blocker(context: PlanningContext, failed_member: Member, room: int) -> Blocked | None:
-    """Return why a failed VM is kept; None if it is deleted. ``room`` is how many may still be deleted by inference."""
-    found = context.blockers.by_name.get(failed_member.name)
-    if found:
-        return Blocked(found.reason, found.detail, failed_member.name, found.until)
+def _proposal(context: PlanningContext, failed_member: Member) -> Proposal:
+    kind = Kind.CLEAN_UP | Kind.INFERRED if _is_inferred(context, failed_member) else Kind.CLEAN_UP
+    reason = reason_of(context, failed_member)
+    return Proposal(failed_member, kind, reason, _why(context, failed_member, reason))
+
+
+def _doubt(context: PlanningContext, failed_member: Member) -> Blocked | None:
+    """Return why the state of a failed VM is no reason to propose its deletion."""
+    if not context.blockers.may_delete(failed_member.name):
+        return None  # The gate names the lock or hold.
     if failed_member.adopted:
         why = "it was adopted, and Evenkeel deletes adopted VMs only if a spec asks for it"
-        return Blocked(Prevented.NOT_OURS, why, failed_member.name)
-    postponed = failed_deletions.blocker(context, failed_member.name)
-    if postponed:
-        return postponed
-    if not _is_inferred(context, failed_member):
-        return None
-    return _inferred_blocker(context, failed_member, room)
-
-
-def _inferred_blocker(context: PlanningContext, failed_member: Member, room: int) -> Blocked | None:
-    guards, now = context.fleet.limits, context.now
+        return Blocked(Prevented.NOT_OURS, why)
     other = _other_without_power_state(context, failed_member)
-    if other:
-        why = (
-            f"Azure shows no power state for it, nor for {other} in the same domain, which is provisioned; "
-            "it may be running"
-        )
-        return Blocked(Prevented.POWER_UNKNOWN, why, failed_member.name)
-    if limits.is_meltdown(context.fleet, context.by_phase) and not limits.overridden(
-        guards, "meltdown", now
-    ):
-        return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context), failed_member.name)
-    if room <= 0 and not limits.overridden(guards, "maxDelete", now):
-        return Blocked(Prevented.MAX_DELETE, limits.max_delete_words(guards), failed_member.name)
-    return None
+    if other is None or not _is_inferred(context, failed_member):
+        return None
+    why = (
+        f"Azure shows no power state for it, nor for {other} in the same domain, which is provisioned; "
+        "it may be running"
+    )
+    return Blocked(Prevented.POWER_UNKNOWN, why)
 
 
 def _is_inferred(context: PlanningContext, failed_member: Member) -> bool:
@@ -308,21 +261,6 @@ def _other_without_power_state(context: PlanningContext, failed_member: Member) 
         and context.topology.domain_of(one) == domain
     )
     return next(others, None)
-
-
-def _steps(context: PlanningContext, deleted: list[Member]) -> tuple[Delete, ...]:
-    steps: list[Delete] = []
-    for reason in (Reason.FAILED_CREATE, Reason.EVICTED):
-        for inferred in (False, True):
-            rows = [
-                Victim(failed_member.name, _why(context, failed_member, reason))
-                for failed_member in deleted
-                if reason_of(context, failed_member) is reason
-                and _is_inferred(context, failed_member) is inferred
-            ]
-            if rows:
-                steps.append(Delete(reason, tuple(rows), inferred))
-    return tuple(steps)
 
 
 def _why(context: PlanningContext, failed_member: Member, reason: Reason) -> str:

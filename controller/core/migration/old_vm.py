@@ -12,19 +12,20 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of
+from controller.core.gate import old_set
 from controller.core.migration.state import lock_on
 from controller.core.model import tag_values
-from controller.core.model.disruptions import Migrate
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import Blocked, Prevented
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState
-from providers.migration import OldVmAction, OldVmChange
+from providers.migration import OldVmAction
 
 if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.migration.state import State
+    from controller.core.model.disruptions import Migrate
     from controller.core.model.observed import Memory
     from controller.spec.values import Drain
     from providers.migration import OldVm
@@ -176,8 +177,7 @@ class MarkedVm:
         return Blocked(Prevented.REFUSED, failure.detail, self.vm.name, failure.until)
 
     def _step(self, action: OldVmAction, why: str, pools: tuple[str, ...] = ()) -> Migrate:
-        change = OldVmChange(self.state.migration.source, self.vm, action, pools)
-        return Migrate(self.vm.name, action, Reason.MIGRATION, why, change)
+        return old_set.step(self.state, self.vm, action, why, pools)
 
     def _waits(self, reason: Prevented, words: str) -> Next:
         return Next(waits=Blocked(reason, words, self.vm.name))

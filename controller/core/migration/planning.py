@@ -11,6 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import count_members
+from controller.core.gate.old_set import OldSetGate
 from controller.core.migration import share
 from controller.core.migration.old_vm import MarkedVm, Next
 from controller.core.migration.record import (
@@ -26,7 +27,6 @@ from controller.core.migration.state import (
     closed_window,
     is_on,
     lock_on,
-    may_serve,
     own_vms,
     protection,
     read_state,
@@ -37,7 +37,6 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import MigrationProgress
 from controller.core.model.phrases import counted
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.steps import Operate, Traffic
 from controller.core.model.tags import MIGRATION
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import suspension
@@ -59,26 +58,6 @@ _STARTABLE = frozenset({PowerState.DEALLOCATED, PowerState.STOPPED})
 _NO_REPLICAS = Blocked(
     Prevented.OLD_SET, "the fleet has no replicas that could replace old VMs; raise `replicas`"
 )
-
-
-@dataclass(slots=True)
-class _Floor:
-    """The old VMs that are on, may serve and certainly serve, while a plan chooses which ones it can do without."""
-
-    needed: int
-    on: set[str]
-    possible: set[str]
-    serving: set[str]
-
-    def take(self, vm: OldVm) -> bool:
-        """Count a VM as out of service, if enough others are left."""
-        groups = (self.serving, self.possible, self.on)
-        left = next((one for one in groups if vm.name in one), self.on)
-        if len(left - {vm.name}) < self.needed:
-            return False
-        for group in groups:
-            group.discard(vm.name)
-        return True
 
 
 @dataclass(slots=True)
@@ -142,8 +121,7 @@ def _left_behind(fleet: Fleet, record: Record | None) -> Iterator[str]:
 
 def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the new VMs that serve, and that no other work is about to take out of service."""
-    busy = {one.name for one in draft.deleted} | context.disruption_records.keys()
-    busy |= {one.instance for one in draft.steps if isinstance(one, Operate | Traffic)}
+    busy = {*draft.admitted, *context.disruption_records}
     return sum(
         context.serving[one.name] is Answer.YES and one.name not in busy
         for one in context.by_phase.active
@@ -171,9 +149,9 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
 
 def _forward(state: State, marked: Sequence[MarkedVm], new: int) -> _Work:
     """Take old VMs out of service, as far as the ``new`` VMs that serve can replace them."""
-    floor = _floor(state, marked, new)
+    gate = OldSetGate.open(state, (old.vm for old in marked), new)
     why = f"{counted(new, 'VM')} of the fleet and the other old VMs serve in its place"
-    work = _Work({old.vm.name: _way_forward(state, old, floor, why) for old in marked})
+    work = _Work({old.vm.name: _way_forward(old, gate, why) for old in marked})
     unmarked = [vm for vm in state.vms if is_on(vm) and vm.name not in work.marked]
     protected = {vm.name: blocked for vm in unmarked if (blocked := protection(state, vm))}
     free = [vm for vm in unmarked if vm.name not in protected]
@@ -182,44 +160,29 @@ def _forward(state: State, marked: Sequence[MarkedVm], new: int) -> _Work:
     elif pause := closed_window(state) or _per_hour(state):
         work.waits = [pause]
     else:
-        work.new = _next_vms(state, free, floor, [old.vm for old in marked])
+        work.new = _next_vms(state, free, gate, [old.vm for old in marked])
     return work
 
 
-def _floor(state: State, marked: Sequence[MarkedVm], new: int) -> _Floor:
-    _, may_be_missing = budget_of(state.fleet)
-    # The last old VM stays until a new one serves, whatever the budget allows.
-    at_least = 0 if new else 1
-    # Marked VMs count as serving at first, so that it is checked again whether they can be spared.
-    marked_and_working = {old.vm.name for old in marked if state.works(old.vm)}
-    return _Floor(
-        needed=max(state.old_needed(new + may_be_missing), at_least),
-        on={vm.name for vm in state.vms if is_on(vm)},
-        possible={vm.name for vm in state.vms if may_serve(vm)},
-        serving={vm.name for vm in state.serving()} | marked_and_working,
-    )
-
-
-def _way_forward(state: State, old: MarkedVm, floor: _Floor, why: str) -> Next:
+def _way_forward(old: MarkedVm, gate: OldSetGate, why: str) -> Next:
     if not is_on(old.vm):
         return old.stay_off()
-    can_be_spared = not protection(state, old.vm) and floor.take(old.vm)
-    return old.leave(why) if can_be_spared else old.restore()
+    return old.leave(why) if gate.admit(old.vm) else old.restore()
 
 
 def _next_vms(
-    state: State, free: Sequence[OldVm], floor: _Floor, marked: Sequence[OldVm]
+    state: State, free: Sequence[OldVm], gate: OldSetGate, marked: Sequence[OldVm]
 ) -> list[OldVm]:
     """Choose VMs that do not serve first, then those of one zone or fault domain: the one with the most."""
     is_paced = state.fleet.update.per_hour is not None
     room = min(MAX_MARKS, 1 if is_paced else sum(budget_of(state.fleet))) - len(marked)
     sizes = Counter(one.domain for one in free)
     domain = marked[0].domain if marked else min(sizes, key=lambda one: (-sizes[one], one))
-    idle = [one for one in free if one.name not in floor.serving]
-    serving = [one for one in free if one.name in floor.serving and one.domain == domain]
+    idle = [one for one in free if one.name not in gate.serving]
+    serving = [one for one in free if one.name in gate.serving and one.domain == domain]
     chosen: list[OldVm] = []
     for one in (*sorted(idle, key=_order), *sorted(serving, key=_order)):
-        if len(chosen) < room and floor.take(one):
+        if len(chosen) < room and gate.admit(one):
             chosen.append(one)
     return chosen
 

@@ -62,6 +62,9 @@ REPLACEMENTS = frozenset(
 )
 """Reasons to create a VM in place of one that may still serve."""
 
+REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
+"""Reasons for work on a VM that did not serve before."""
+
 
 class Prevented(StrEnum):
     """Why a wanted change is not in the plan."""

@@ -7,11 +7,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
+from controller.core.gate.quorum import majority
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import admitted
-from controller.core.protection.quorum import majority
 
 if TYPE_CHECKING:
     from datetime import datetime

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_decisions
 from controller.core.cost.planning import allowance
+from controller.core.gate.gate import Gate
+from controller.core.gate.ledger import Ledger, ledger_for_scale_in
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, Victim
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.protection.disruption_blockers import is_off_on_purpose
-from controller.core.protection.min_serving import count_serving
-from controller.core.scaling import deletion_guards
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.scaling.victims import DeletionGuard
 
 
 @once_per_decisions
@@ -77,29 +76,20 @@ def applies(context: PlanningContext) -> bool:
 
 def delete(context: PlanningContext, draft: PlanDraft) -> None:
     """Delete the VMs above the limit, as a scale-in would."""
-    found, victims = find(context), []
+    found = find(context)
     draft.above_limit = tuple(found)
     if not found:
         return
-    guards = (_floor(context, found), *deletion_guards.for_substitutes(context))
-    undecided = dict(_undecided(context, found))
-    for member in (one for one in context.by_phase.active if one.name in found):
+    gate, undecided = Gate(draft, _ledger(context, found)), dict(_undecided(context, found))
+    proposals: list[Proposal] = []
+    for member in (vm for vm in context.by_phase.active if vm.name in found):
         stays = found[member.name]
-        blockers = (
-            context.blockers.by_name.get(member.name),
-            undecided.get(member.name),
-            _needed(context, member, stays, found),
-            *(one.blocker(member) for one in guards),
-        )
-        if why := next(filter(None, blockers), None):
+        if why := undecided.get(member.name) or _needed(context, member, stays, found):
             draft.blocked.append(Blocked(why.reason, why.detail, member.name, why.until))
-            continue
-        guards = tuple(one.without(member) for one in guards)
-        words = f"{stays.name} serves in its place, and the cost limit has no room for both"
-        victims.append(Victim(member.name, words))
-        draft.deleted.append(member)
-    if victims:
-        draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
+        else:
+            words = f"{stays.name} serves in its place, and the cost limit has no room for both"
+            proposals.append(Proposal(member, Kind.SCALE_IN, Reason.SCALE_IN, words))
+    gate.admit_and_delete(proposals)
 
 
 def _undecided(
@@ -123,15 +113,15 @@ def _undecided(
                 yield one.name, DeletionBlocker(Prevented.COST_LIMIT, words)
 
 
-def _floor(context: PlanningContext, leaving: Mapping[str, Member]) -> DeletionGuard:
-    """Return the rule that as many VMs of a pool serve as the limits allow."""
+def _ledger(context: PlanningContext, leaving: Mapping[str, Member]) -> Ledger:
+    """Return a ledger that wants that as many VMs of a pool serve as the limits allow."""
     present = [one for one in context.by_phase.active if one.name not in context.lost]
     apart = {*context.decisions.replacing, *leaving}
     allowed = allowance(context, (one for one in present if one.name not in apart))
     desired: dict[str | None, int] = {
         one.name: allowed.count(one.name) for one in context.fleet.pools
     }
-    return replace(count_serving(context, present), desired={None: 0, **desired})
+    return replace(ledger_for_scale_in(context, present), wanted={None: 0, **desired})
 
 
 def _needed(

@@ -12,9 +12,11 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import pending_deletions
+from controller.core.gate.gate import Gate, ScaleInTrial
+from controller.core.gate.ledger import ledger_for_scale_in
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete
 from controller.core.model.topology import for_scale_in
 from controller.core.model.unclaimed import block as block_unclaimed
 from controller.core.placement import (
@@ -27,7 +29,7 @@ from controller.core.placement import (
 from controller.core.placement.offerings import PoolOfferings, QuotaBudget
 from controller.core.protection import limits
 from controller.core.protection.creation_stop import creation_stop
-from controller.core.scaling import claims, deletion_guards, early_deletion, victims
+from controller.core.scaling import claims, early_deletion, victims
 from controller.core.scaling.new_budget import new_budget
 from controller.core.scaling.victim_order import VictimSelection
 
@@ -53,7 +55,7 @@ class PoolChange:
     """The changes of one pool.
 
     ``after`` counts its VMs by domain when all its deletions are made, ``reachable`` after the most even plan of the
-    same size. ``deleted`` are the VMs of ``victims``, which have the reasons.
+    same size. ``deleted`` are the VMs of ``victims``, which have the reasons. ``early`` is as in ``Proposal``.
     """
 
     pool: Pool
@@ -64,6 +66,7 @@ class PoolChange:
     blocked: tuple[Blocked, ...] = ()
     chosen: ChosenVictims | None = None
     victims: tuple[Victim, ...] = ()
+    early: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,16 +128,32 @@ class _Round:
 
 def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Member]) -> None:
     """Add the deletions that bring each pool to its replicas, and the places of the VMs that it lacks."""
-    for change in scale(context, counted):
+    changes = scale(context, counted)
+    if any(change.victims for change in changes):
+        _delete_victims(Gate(draft, ledger_for_scale_in(context, counted)), changes)
+    for change in changes:
         draft.blocked += change.blocked
         draft.reachable += change.reachable
         if any(blocked.reason is Prevented.COST_LIMIT for blocked in change.blocked):
             draft.limited_pools.add(change.pool.name)
-        if change.victims:
-            draft.add_step(Delete(Reason.SCALE_IN, change.victims, inferred=False))
-            draft.deleted += change.deleted
         if change.placed:
             draft.placed.append((change.pool, change.placed))
+
+
+def _delete_victims(gate: Gate, changes: Iterable[PoolChange]) -> None:
+    for change in changes:
+        members = {member.name: member for member in change.deleted}
+        gate.admit_and_delete(
+            Proposal(
+                members[victim.instance],
+                Kind.SCALE_IN,
+                Reason.SCALE_IN,
+                victim.why,
+                runner_up=victim.runner_up,
+                early=change.early,
+            )
+            for victim in change.victims
+        )
 
 
 def scale(context: PlanningContext, active: Sequence[Member]) -> tuple[PoolChange, ...]:
@@ -167,7 +186,7 @@ def _delete_early(
         early = _victims(earlier) - before
         deleted = [member for member in active if member.name in early]
         if deleted and creatable(context, active, deleted):
-            return earlier, early
+            return tuple(replace(change, early=missing) for change in earlier), early
     return changes, set()
 
 
@@ -262,7 +281,7 @@ def _plan(
     after = _present(context, active)
     guards: tuple[DeletionGuard, ...] = ()
     if any(after[pool.name].total() > pool.count for pool in pools):
-        guards = (*deletion_guards.for_scale_in(context, active, missing), *more_guards)
+        guards = (ScaleInTrial(ledger_for_scale_in(context, active), missing), *more_guards)
     ranks: dict[str, VictimRank] = {}
     scale_ins: dict[str, _ScaleIn] = {}
     changes: list[PoolChange] = []

@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.gate.gate import Gate
+from controller.core.gate.ledger import ledger_for_scale_in
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Create, Delete, Victim
-from controller.core.protection.min_serving import count_serving
-from controller.core.protection.quorum import voting_group
+from controller.core.model.steps import Create
 from controller.core.stateful import filling, inventory, record
 from controller.core.stateful.names import disk_named, disks_of, slot_of
 from providers.slots import ResourceState
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.core.scaling.victims import DeletionGuard
     from controller.core.stateful.names import Slot
     from controller.spec.values import Pool
 
@@ -50,27 +50,16 @@ def grow(context: PlanningContext, draft: PlanDraft, pools: Sequence[Pool]) -> N
 def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Member]) -> None:
     if not context.surplus():
         return
-    guards: list[DeletionGuard] = [count_serving(context, active, 0)]
-    if context.fleet.quorum:
-        guards.append(voting_group(context, (*active, *context.by_phase.outside)))
+    gate = Gate(draft, ledger_for_scale_in(context, active))
     for pool in context.fleet.pools:
         members = context.members_of(pool, active)
-        left = len(members) - pool.count
-        victims: list[Victim] = []
+        admitted: list[Proposal] = []
         for slot, member in _above_replicas(context, pool, members):
-            if len(victims) >= left:
-                break
-            blockers = (one.blocker(member) for one in guards)
-            found = context.blockers.by_name.get(member.name) or next(filter(None, blockers), None)
-            if found:
-                draft.blocked.append(Blocked(found.reason, found.detail, member.name, found.until))
-                continue
-            guards = [one.without(member) for one in guards]
             why = f"slot {slot.key} is not needed for {pool.count} replicas; its disks and NICs are kept"
-            victims.append(Victim(member.name, why))
-            draft.deleted.append(member)
-        if victims:
-            draft.add_step(Delete(Reason.SCALE_IN, tuple(victims), inferred=False))
+            proposal = Proposal(member, Kind.SCALE_IN, Reason.SCALE_IN, why)
+            if len(members) - len(admitted) > pool.count and gate.admit_or_report(proposal):
+                admitted.append(proposal)
+        gate.delete(admitted)
 
 
 def _above_replicas(

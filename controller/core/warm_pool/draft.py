@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts
 from controller.core.disruption import disruption_records
+from controller.core.gate import steps
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.steps import Create, Operate
+from controller.core.model.steps import Create
 from controller.core.warm_pool import record as warm_pool
 from controller.core.warm_pool.record import WarmEntry, WarmStage
 from controller.spec.values import Action
@@ -75,23 +78,25 @@ class WarmPoolDraft:
     def start(self, member: Member, why: str) -> None:
         """Record that a VM is starting, and request it."""
         self.set_stage(member, WarmStage.STARTING)
-        step = Operate(
-            member.name, Action.START, "start", Reason.WARM_POOL, why, PowerOperation.START
-        )
-        self.draft.add_step(step)
+        proposal = Proposal(member, Kind.DECIDED, Reason.WARM_POOL, why, Action.START)
+        steps.add_operation(self.draft, proposal, "start", PowerOperation.START)
 
     def deallocate(
         self, member: Member, why: str, *, was_drained: bool, is_kept: bool = False
     ) -> None:
-        """List a VM, and request its deallocation."""
+        """List a VM and request its deallocation, if the gate admits it or has admitted its deletion."""
+        proposal = Proposal(member, Kind.CLEAN_UP, Reason.WARM_POOL, why, Action.DEALLOCATE)
+        if member.name in self.draft.admitted:
+            steps.instead_of_deletion(self.draft, member.name, Action.DEALLOCATE)
+        elif not Gate.for_clean_up(self.context, self.draft).admit_or_report(
+            proposal, optional=True
+        ):
+            return
         self.entries[number_of(member)] = WarmEntry(
             WarmStage.DEALLOCATING, was_drained, is_kept=is_kept
         )
         self.members[number_of(member)] = member
-        request = PowerOperation.DEALLOCATE
-        self.draft.add_step(
-            Operate(member.name, Action.DEALLOCATE, "deallocate", Reason.WARM_POOL, why, request)
-        )
+        steps.add_operation(self.draft, proposal, "deallocate", PowerOperation.DEALLOCATE)
 
     def release(self, member: Member) -> None:
         """Make a VM an ordinary member. If its pool has enough, the next scale-in deletes or deallocates one."""

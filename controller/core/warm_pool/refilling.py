@@ -13,7 +13,7 @@ from controller.core.model import tags
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.steps import Create, Delete, Operate
+from controller.core.model.steps import Create, Operate
 from controller.core.protection import limits
 from controller.core.protection.deletion_blockers import scale_set_hold
 from controller.core.scaling import scaling
@@ -37,10 +37,11 @@ _ROUNDING = timedelta(minutes=1)
 def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None:
     """Deallocate VMs that a scale-in would delete now, as far as their warm pools lack some. ``deleted`` are warm VMs."""
     context, draft = warm_draft.context, warm_draft.draft
-    steps = (
-        one for one in draft.steps if isinstance(one, Delete) and one.reason is Reason.SCALE_IN
-    )
-    chosen = {victim.instance for step in steps for victim in step.victims}
+    chosen = {
+        name
+        for name, proposal in draft.admitted.items()
+        if proposal.reason is Reason.SCALE_IN and proposal.deletes
+    }
     if context.fleet.scale_in.deallocates:
         _keep_disks(warm_draft, chosen)
         return
@@ -54,7 +55,6 @@ def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None
             why = "it is no longer needed, and the warm pool lacks a VM"
             warm_draft.deallocate(member, why, was_drained=context.fleet.drain is not None)
             kept.add(member.name)
-    draft.withdraw_deletions(kept)
     kept |= _expected(warm_draft, deleted, chosen)
     draft.disruptions = [
         replace(one, is_kept=True) if one.instance in kept else one for one in draft.disruptions
@@ -99,7 +99,6 @@ def _keep_disks(warm_draft: WarmPoolDraft, chosen: Collection[str]) -> None:
     for member in kept.values():
         why = "it is no longer needed, and keeps its disks"
         warm_draft.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
-    draft.withdraw_deletions(kept)
 
 
 def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
@@ -154,7 +153,9 @@ def create_missing(warm_draft: WarmPoolDraft) -> None:
 def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
     context, draft = warm_draft.context, warm_draft.draft
     by_phase, members = context.by_phase, context.members_of(pool, context.by_phase.active)
-    is_changing = any(isinstance(step, Create | Delete | Operate) for step in draft.steps)
+    is_changing = any(proposal.deletes for proposal in draft.admitted.values()) or any(
+        isinstance(step, Create | Operate) for step in draft.steps
+    )
     is_busy = (
         draft.warming
         or warm_draft.joining

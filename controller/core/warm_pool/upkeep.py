@@ -5,17 +5,16 @@ Only deallocated VMs are deleted here. Any other that is not wanted becomes a me
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context import failed_deletions
 from controller.core.disruption import disruption_records
+from controller.core.gate.gate import Gate
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.lifecycle import extensions
 from controller.core.lifecycle.availability import availability_of, first_boot_ends
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.steps import Delete, Victim
 from controller.core.protection import suspension
 from controller.core.warm_pool import fitness, starting
 from controller.core.warm_pool.record import WarmStage, is_deallocated, is_named
@@ -48,11 +47,13 @@ def keep_up(warm_draft: WarmPoolDraft) -> list[Member]:
             _prepare(warm_draft, pool, member)
         else:
             _follow(warm_draft, member)
-    deleted = [(member, why) for member, why in victims if _may_delete(warm_draft, member)]
-    if deleted:
-        rows = tuple(Victim(member.name, why) for member, why in deleted)
-        warm_draft.draft.add_step(Delete(Reason.WARM_POOL, rows, inferred=False))
-    return [member for member, _ in deleted]
+    proposals = (
+        Proposal(member, Kind.CLEAN_UP, Reason.WARM_POOL, why)
+        for member, why in victims
+        if not _is_still_needed(warm_draft, member)
+    )
+    gate = Gate.for_clean_up(warm_draft.context, warm_draft.draft)
+    return gate.admit_and_delete(proposals, optional=True)
 
 
 def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
@@ -78,28 +79,12 @@ def _keeps_disks(warm_draft: WarmPoolDraft, member: Member) -> bool:
     return warm_draft.entry(member).is_kept and not is_named(warm_draft.context.fleet, member)
 
 
-def _may_delete(warm_draft: WarmPoolDraft, member: Member) -> bool:
-    context = warm_draft.context
-    if any(one.pool == member.pool for one in context.by_phase.outside):
-        return (
-            False  # Its pool may have been removed by mistake, so it stays as long as the members.
-        )
-    pool = warm_draft.pool_of(member)
-    if (
-        pool
-        and fitness.wanted(pool)
-        and suspension.block(context.fleet, Process.CREATE, context.now)
-    ):
-        return False  # It could not be created again.
-    blocker = context.blockers.by_name.get(member.name)
-    blocked = (
-        Blocked(blocker.reason, blocker.detail, member.name, blocker.until)
-        if blocker
-        else failed_deletions.blocker(context, member.name)
-    )
-    if blocked:
-        warm_draft.draft.blocked.append(replace(blocked, optional=True))
-    return blocked is None
+def _is_still_needed(warm_draft: WarmPoolDraft, member: Member) -> bool:
+    context, pool = warm_draft.context, warm_draft.pool_of(member)
+    # Its pool may have been removed by mistake, so it stays as long as the members.
+    is_of_removed_pool = any(vm.pool == member.pool for vm in context.by_phase.outside)
+    cannot_be_replaced = suspension.block(context.fleet, Process.CREATE, context.now)
+    return is_of_removed_pool or bool(pool and fitness.wanted(pool) and cannot_be_replaced)
 
 
 def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:

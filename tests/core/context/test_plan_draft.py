@@ -14,12 +14,15 @@ def deletion(*names: str) -> Delete:
     return Delete(Reason.SCALE_IN, tuple(Victim(name, "surplus") for name in names), inferred=False)
 
 
-def test_withdrawn_deletions_leave_other_steps() -> None:
-    """Withdrawn VMs leave each deletion, an empty deletion disappears, and the other steps keep their order."""
+def test_batches_keep_their_places() -> None:
+    """The steps of a batch go where it was added, and an empty batch leaves no gap."""
     draft = PlanDraft()
-    draft.add_steps([deletion("a"), TAG, deletion("b", "c")])
-    draft.withdraw_deletions({"a", "b"})
-    assert list(draft.steps) == [TAG, deletion("c")]
+    draft.add_batch(["a"])
+    draft.add_batch([])
+    draft.add_step(TAG)
+    draft.add_batch(["b", "c"])
+    draft.fill_batches(lambda names: [deletion(*names)] if names else [])
+    assert list(draft.steps) == [deletion("a"), TAG, deletion("b", "c")]
 
 
 def test_steps_are_replaced_and_withdrawn_by_kind() -> None:

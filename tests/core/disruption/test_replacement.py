@@ -125,10 +125,10 @@ def test_locked_vm_waits() -> None:
     assert (made.steps, made.leaving) == ((), "3A 4a")
 
 
-def test_unhealthy_vm_comes_first() -> None:
-    """L20: a VM that does not serve takes the place of a marked one that does."""
+def test_unhealthy_vm_has_its_own_place() -> None:
+    """L20: a VM that does not serve is marked beside one that does, although the budget has one place."""
     failing = replace(SIX[3], instance=replace(SIX[3].instance, health=Health.UNHEALTHY))
-    assert plan_with("3a 4A", (*SIX[:3], failing, *SIX[4:])).leaving == "3A 4a"
+    assert plan_with("3a 4A", (*SIX[:3], failing, *SIX[4:])).leaving == "3a 4a"
 
 
 def test_unhealthy_vm_does_not_wait() -> None:

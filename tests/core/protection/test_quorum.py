@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from controller.core.gate.quorum import majority
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.core.protection.quorum import majority
 from controller.core.scaling import batches
 from controller.spec.values import Quorum, ScaleIn, VictimOrder
 from providers.base import Health, ProvisioningState

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from controller.core import plan
+from controller.core.gate import rules
 from tests.harness.simulation.lifecycle.drawing import draw_lifecycle
 from tests.harness.simulation.options import Fault, Options
 from tests.harness.source_files import OWN_PACKAGES
@@ -76,6 +77,12 @@ def in_phases(original: Callable[..., None], replacement: Callable[..., None]) -
         replace(phase, run=replacement) if phase.run is original else phase for phase in plan.PHASES
     )
     return plan, "PHASES", tuple(phases)
+
+
+def without_rules(*objections: Callable[..., object]) -> Patch:
+    """Return the patch that removes rules from the gate."""
+    assert set(objections) <= {rule.objection for rule in rules.RULES}
+    return rules, "RULES", tuple(rule for rule in rules.RULES if rule.objection not in objections)
 
 
 @contextmanager

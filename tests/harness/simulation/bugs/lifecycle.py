@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.disruption import (
@@ -12,13 +13,13 @@ from controller.core.disruption import (
     outdated,
     record_updates,
     remaining_budget,
-    replacement,
 )
-from controller.core.disruption.floor import Floor
+from controller.core.gate import floor, rules
+from controller.core.gate.ledger import Ledger
 from controller.core.model.tags import DISRUPTIONS
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, steps
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, without_rules
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.lifecycle.settings import Event
 
@@ -49,10 +50,14 @@ def _nothing(*_: Any) -> None:
     """Find no obstacle."""
 
 
+def _counts_nothing(ledger: Ledger, proposal: Any) -> Ledger:
+    return replace(ledger, admitted={**ledger.admitted, proposal.member.name: proposal})
+
+
 def _drained_at_once(context: Any, one: Any, record: Any) -> Any:
     """Wait until connections are stopped, but not for the timeout or the hooks."""
     record, state = _draining(context, one, record)
-    return record, state if state.step else drain.DrainState()
+    return record, state if state.stops else drain.DrainState()
 
 
 def _one_substitute(context: Any) -> Any:
@@ -72,7 +77,7 @@ _DRAINS = _worlds(Event.GOOD_IMAGE, having="drain")
 BUGS: Mapping[str, Bug] = {
     "floor-ignored": Bug(
         "a marked VM is taken out of service before its substitute serves",
-        ((Floor, "shortage", _nothing), NO_GUARD),
+        ((floor, "shortage", _nothing), NO_GUARD),
         _worlds(Event.BAD_IMAGE, having="'maxUnavailable': 0"),
     ),
     "surge-unlimited": Bug(
@@ -93,7 +98,7 @@ BUGS: Mapping[str, Bug] = {
         "two marked VMs get one substitute, and it counts for both",
         (
             (marking, "substituted", _one_substitute),
-            (replacement._Advancer, "_take", _nothing),
+            (Ledger, "after", _counts_nothing),
             NO_GUARD,
         ),
         Search(lifecycle=_deletes_two_at_once),
@@ -110,7 +115,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "zones-disrupted-together": Bug(
         "VMs in several zones are taken out of service at a time",
-        ((Floor, "other_work", _nothing), NO_GUARD),
+        (without_rules(rules._one_domain), NO_GUARD),
         _worlds(Event.GOOD_IMAGE, having="drain", replicas=3),
     ),
     "drain-skipped": Bug(

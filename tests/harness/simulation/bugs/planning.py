@@ -8,11 +8,12 @@ from typing import Any
 
 from controller.core import guard
 from controller.core.context import scale_set_tags
+from controller.core.gate.counts import ServingCounts
 from controller.core.lifecycle import failed_instances, naming, unlisted
 from controller.core.model import serials, snapshots
 from controller.core.model.observed import Serials
 from controller.core.placement import spread
-from controller.core.protection import approvals, deletion_blockers, limits, locks, min_serving
+from controller.core.protection import approvals, deletion_blockers, limits, locks
 from controller.core.scaling import creation_room, deletion_check, scaling, victim_order
 from controller.core.scaling.creation_room import CreationBatch
 from controller.core.scaling.deletion_check import ConfirmedVictims
@@ -35,7 +36,7 @@ _TIER = victim_order._tier
 
 NO_GUARD: Patch = (guard, "check", lambda *_: ())
 """The guard accepts every plan."""
-_NEVER_NEEDED: Patch = (min_serving.Availability, "blocker", lambda *_: None)
+_NEVER_NEEDED: Patch = (ServingCounts, "shortage", lambda *_: None)
 """No VM is kept because too few would serve without it."""
 
 

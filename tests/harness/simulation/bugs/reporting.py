@@ -17,7 +17,7 @@ from controller.core.model.steps import Delete, Victim
 from controller.core.scaling import deletion_check
 from controller.core.status import conditions, status
 from controller.engine.daemon import worker
-from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     earlier_replicas_restored,
@@ -28,7 +28,6 @@ from tests.harness.simulation.options import Fault
 
 _FROZEN = claims.frozen
 _NOTE_NEXT = worker._schedule_next
-_REMOVE = failed_instances.remove
 _OBSERVED = conditions._observed
 _WHOLE = claims._accepted_content
 
@@ -80,26 +79,26 @@ def _leak_task(*given: Any, **named: Any) -> Any:
     return _NOTE_NEXT(*given, **named)
 
 
-def _replace_all(context: Any) -> Any:
+def _replace_all(context: Any, draft: Any) -> None:
     """Delete all running VMs at once to replace them, as a rollout without limits would."""
-    found = _REMOVE(context)
+    failed_instances.plan_removal(context, draft)
     running = [
         one
         for one in context.by_phase.active
         if classify(one.instance, context.now) is Phase.RUNNING
     ]
     if len(running) < 6:
-        return found
+        return
     victims = tuple(Victim(one.name, "is replaced") for one in running)
-    step = Delete(Reason.FAILED_CREATE, victims, inferred=False)
-    return replace(found, steps=(*found.steps, step), deleted=(*found.deleted, *running))
+    draft.add_step(Delete(Reason.FAILED_CREATE, victims, inferred=False))
+    draft.deleted += running
 
 
 BUGS: Mapping[str, Bug] = {
     "all-zones-at-once": Bug(
         "all running VMs are replaced at once, and the guard and the final check are disabled",
         (
-            (failed_instances, "remove", _replace_all),
+            in_phases(failed_instances.plan_removal, _replace_all),
             (deletion_check, "_why_unsuitable", lambda *_: ""),
             NO_GUARD,
         ),

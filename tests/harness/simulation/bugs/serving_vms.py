@@ -6,12 +6,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from controller.core.gate import rules
+from controller.core.gate.counts import ServingCounts
 from controller.core.lifecycle import failed_instances
 from controller.core.model import availability as phase
 from controller.core.model import snapshots
-from controller.core.protection import approvals, min_serving
+from controller.core.protection import approvals
 from providers.base import PowerState
-from tests.harness.simulation.bugs.bug import Bug, Search
+from tests.harness.simulation.bugs.bug import Bug, Search, without_rules
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     SETTLE_SECONDS,
@@ -87,7 +89,7 @@ async def switched_off_for_the_night(world: World) -> None:
 BUGS: Mapping[str, Bug] = {
     "old-pool-deleted-first": Bug(
         "the VMs of a pool are deleted before those of the pool that replaces it serve",
-        ((min_serving.Availability, "blocker", lambda *_: None), NO_GUARD),
+        ((ServingCounts, "shortage", lambda *_: None), NO_GUARD),
         _TWO_POOLS,
         pool_replaces_another,
     ),
@@ -106,7 +108,8 @@ BUGS: Mapping[str, Bug] = {
         "Spot VMs that a person has switched off are deleted as evicted, without a limit",
         (
             (failed_instances, "_is_switched_off", lambda *_: False),
-            (failed_instances, "_inferred_blocker", lambda *_: None),
+            (failed_instances, "_doubt", lambda *_: None),
+            without_rules(rules._meltdown, rules._max_delete),
             NO_GUARD,
         ),
         Search(options=quiet_options(2400.0, max_replicas=1)),

@@ -1,11 +1,7 @@
-"""Keeps VMs that serve until enough others do.
+"""How many VMs serve, in each pool and in the whole fleet.
 
-A scale-in leaves as many serving VMs as are desired, or as served before if these are fewer. This applies to the whole
-fleet and to each pool, and in each to two counts: the VMs that certainly serve, and those that may serve. With the
-first count alone, a fleet on which one extension failed everywhere would have no protection. A VM for which Azure shows no
-power state may be off, so it does not replace another one.
-
-So if one pool replaces another, its VMs are deleted one after the other, as the new ones start to serve.
+There are two counts: the VMs that certainly serve, and those that may serve. With the first count alone, a fleet whose health is
+unknown everywhere would have no protection. A VM for which Azure shows no power state may be off, so it does not replace another one.
 """
 
 from __future__ import annotations
@@ -16,11 +12,10 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
-from controller.core.model.reasons import Prevented
-from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.model.reasons import Blocked, Prevented
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -34,14 +29,13 @@ _MAY_SERVE = {
 
 
 @dataclass(frozen=True, slots=True)
-class Availability:
+class ServingCounts:
     """How many VMs serve, while a plan chooses which VMs it deletes.
 
     Attributes:
         serving: Whether each VM serves.
         pools: The name of the pool of each VM.
-        desired: Desired number of serving VMs by pool; None is the whole fleet.
-        present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool.
+        present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool; None is the fleet.
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
         unseen: VMs without a power state, or being patched. They may be off, so they do not count, but may serve, so they are not deleted.
@@ -51,7 +45,6 @@ class Availability:
 
     serving: Mapping[str, Answer]
     pools: Mapping[str, str]
-    desired: Mapping[str | None, int]
     present: Mapping[tuple[str | None, Answer], int]
     unanswered: frozenset[str] = frozenset()
     with_unanswered: Mapping[tuple[str | None, Answer], int] = field(default_factory=dict)
@@ -59,37 +52,43 @@ class Availability:
     starting: Mapping[str, frozenset[str]] = field(default_factory=dict)
     unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
 
-    def blocker(self, member: Member) -> DeletionBlocker | None:
-        """Why a VM is kept for availability; None if it may be deleted."""
+    def available(self, pool: str | None) -> int:
+        """Count the VMs of a pool, or of the fleet, that certainly serve."""
+        return self.present.get((pool, Answer.YES), 0)
+
+    def shortage(
+        self, member: Member, least: Callable[[str | None, Answer], int]
+    ) -> Blocked | None:
+        """Return that without a VM fewer than ``least`` are left, in a count that it belongs to."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
         is_unseen = member.name in self.unseen
         # With its power state, it might count as certainly serving.
         serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
-            present, desired = counted.get((pool, answer), 0), self.desired[pool]
+            present, desired = counted.get((pool, answer), 0), least(pool, answer)
             if self.starting and pool is None and answer is Answer.UNKNOWN:
                 present -= self._starting_elsewhere(member.name)
             if member.name not in (unreached := self.unreached.get(pool, ())):
                 present -= len(unreached)
             # A VM that does not count itself needs one other less.
             if present + is_unseen <= desired:
-                words = _words(pool, answer, present, desired)
-                return DeletionBlocker(Prevented.AVAILABILITY, words)
+                return Blocked(Prevented.AVAILABILITY, _words(pool, answer, present, desired))
         return None
 
-    def without(self, member: Member) -> Availability:
+    def without(self, member: Member) -> ServingCounts:
         """Return the counts after the deletion of a VM."""
         name, starting = member.name, self.starting
+        if name not in self.serving:
+            return self
         present, every = dict(self.present), dict(self.with_unanswered)
         for key in self.counts(name):
             every[key] -= 1
             present[key] -= name not in self.unanswered
         if name in starting.get(pool := self.pools[name], ()):
             starting = {**starting, pool: starting[pool] - {name}}
-        return Availability(
+        return ServingCounts(
             self.serving,
             self.pools,
-            self.desired,
             present,
             self.unanswered,
             every,
@@ -115,18 +114,12 @@ def _counts(pool: str, serves: Answer) -> Sequence[tuple[str | None, Answer]]:
     return tuple((where, answer) for answer in _MAY_SERVE[serves] for where in (pool, None))
 
 
-def count_serving(
-    context: PlanningContext, members: Sequence[Member], missing: int = 0
-) -> Availability:
-    """Count the VMs that serve. ``missing`` is how many fewer than desired the fleet may have for a while."""
+def count_serving(context: PlanningContext, members: Sequence[Member]) -> ServingCounts:
+    """Count those of these VMs that serve."""
     unanswered = frozenset(name for name, _ in context.memory.unanswered_deletes)
     serving = {one.name: context.serving[one.name] for one in members}
     if not (context.fleet.quorum or context.fleet.identity):
         serving |= dict.fromkeys(context.unreached & serving.keys(), Answer.NO)
-    desired: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
-    desired[None] = context.fleet.count
-    if missing:
-        desired[None] = max(1, context.fleet.count - missing)
     pools = {name: pool.name for name, pool in context.pools.items()}
     unseen = frozenset(
         one.name
@@ -134,7 +127,7 @@ def count_serving(
         if serving[one.name] is Answer.UNKNOWN
         and (depends_on_unknown_power(one.instance) or context.health[one.name] is Answer.YES)
     )
-    empty = Availability(serving, pools, desired, {}, unanswered, unseen=unseen)
+    empty = ServingCounts(serving, pools, {}, unanswered, unseen=unseen)
     every = Counter(key for name in serving for key in empty.counts(name))
     leaving = Counter(key for name in unanswered & serving.keys() for key in empty.counts(name))
     present = {key: number - leaving[key] for key, number in every.items()}

@@ -1,4 +1,4 @@
-"""Checks the successor before a VM that works is drained or removed, and a helper VM before it is created.
+"""Checks the successor before a VM that works is drained or removed.
 
 A VM that is gone cannot be brought back. So its successor is first placed on trial, by the code that will create it, in the
 fleet as it will be by then.
@@ -13,8 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.model import unavailable_offerings
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.protection.locks import describe_scope, scale_set_deletion_lock
+from controller.core.model.reasons import Blocked, Reason
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
 from controller.core.scaling import claims, early_deletion
@@ -55,17 +54,6 @@ def obstacle_to_marking(context: PlanningContext, candidate: Candidate) -> Block
     kind = (_refusal, pool.name, member.fingerprint, vm.size, vm.priority, place, reason)
     refusal = context.cached(kind, lambda facts: _refusal(facts, member, reason, ()))
     return refusal and replace(_explained(context, member, refusal), instance=member.name)
-
-
-@once_per_context
-def helper_obstacle(context: PlanningContext) -> Blocked | None:
-    """Return the lock that would keep a VM which only serves while another is restarted."""
-    ref = context.fleet.ref
-    lock = scale_set_deletion_lock(ref, context.observed.locks or ())
-    if lock is None:
-        return None
-    where = describe_scope(ref, lock.scope)
-    return Blocked(Prevented.LOCKED, f"{lock.level} lock {where} would keep an additional VM")
 
 
 def _is_a_loss(context: PlanningContext, candidate: Candidate) -> bool:

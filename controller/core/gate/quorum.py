@@ -1,4 +1,4 @@
-"""Keeps the majority of a voting group, such as an etcd cluster, through every scale-in.
+"""The majority of a voting group, such as an etcd cluster.
 
 The VMs of all pools vote in one group. A VM may be deleted if the healthy VMs that remain are a majority of all
 that remain, and of the desired number: when voters move to another pool, some of the old ones stay until the new
@@ -14,9 +14,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import admitted
-from controller.core.protection.deletion_blockers import DeletionBlocker
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -45,19 +44,23 @@ class VotingGroup:
     changing: str
     drained: Mapping[str, Answer]
 
-    def blocker(self, member: Member) -> DeletionBlocker | None:
-        """Why a voter is kept for the majority; None if it may be deleted."""
-        if self.changing:
-            words = f"{self.changing} is being created or deleted, and only one voter may change at a time"
-            return DeletionBlocker(Prevented.QUORUM, words)
+    def other_change(self) -> Blocked | None:
+        """Return that a voter is being created or deleted."""
+        words = (
+            f"{self.changing} is being created or deleted, and only one voter may change at a time"
+        )
+        return Blocked(Prevented.QUORUM, words) if self.changing else None
+
+    def shortage(self, member: Member, *, stays: bool) -> Blocked | None:
+        """Return that the other healthy voters are no majority. If the VM ``stays``, it is still a member of the group."""
         is_drained = member.name in self.drained
         if self.serving[member.name] is Answer.NO and not is_drained:
             return None
         after = self.without(member)
         # A drain may leave a VM its vote. If this one has one to lose, the other drained ones have theirs, too.
         others = sum(one is Answer.YES for one in after.drained.values()) if is_drained else 0
-        words = _too_few(after.healthy + others, after.left, self.desired)
-        return DeletionBlocker(Prevented.QUORUM, words) if words else None
+        words = _too_few(after.healthy + others, after.left, max(self.desired, self.left * stays))
+        return Blocked(Prevented.QUORUM, words) if words else None
 
     def without(self, member: Member) -> VotingGroup:
         """Return the group after the deletion of a voter."""

@@ -1,0 +1,118 @@
+"""The floor: how many VMs must stay available when one is taken out of service.
+
+Each wanted VM that is not available counts against ``maxUnavailable``, whatever the cause. A VM with an available successor
+needs none of that budget. It waits only while another VM is on its way back, and never for one that will not come back.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.budget import budget_of, fleet_budget
+from controller.core.disruption.work import has_substitutes, needs_substitute
+from controller.core.gate.proposal import Kind
+from controller.core.model.availability import Answer, depends_on_unknown_power
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from controller.core.gate.ledger import Ledger
+    from controller.core.gate.proposal import Proposal
+    from controller.core.model.observed import Member
+
+_SUCCESSOR_FIRST = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN, Reason.EVICTION_NOTICE})
+"""Reasons that never use ``maxUnavailable``: the VM works, and only a successor improves anything."""
+
+
+def shortage(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """Return that too few other VMs are available, in the pool or in the fleet."""
+    return ledger.counts.shortage(proposal.member, partial(least, ledger, proposal))
+
+
+def least(ledger: Ledger, proposal: Proposal, pool: str | None, answer: Answer) -> int:
+    """Return how many VMs of a pool, or of the fleet (None), must be left that serve (YES) or may serve (UNKNOWN)."""
+    wanted = ledger.wanted[pool]
+    if proposal.kind is Kind.SCALE_IN:
+        # New VMs of one pool may need the room of another pool's surplus.
+        return max(1, wanted - proposal.early) if pool is None and proposal.early else wanted
+    allowed = may_be_missing(ledger, proposal, pool)
+    if not needs_substitute(ledger.context, proposal.reason, proposal.action):
+        return max(1, wanted - allowed)
+    not_awaited = _not_awaited(ledger, proposal.member, pool, answer)
+    early = 0 if proposal.reason in _SUCCESSOR_FIRST else proposal.early
+    # The last one that serves goes first only if the spec allows that all are missing.
+    last = 0 if allowed >= _as_in_spec(ledger, pool) else min(1, wanted)
+    return max(last, wanted - max(allowed, not_awaited + early))
+
+
+def may_be_missing(ledger: Ledger, proposal: Proposal, pool: str | None) -> int:
+    """Return how many VMs of a pool, or of the fleet (None), may be unavailable during the work of a proposal."""
+    context = ledger.context
+    if proposal.reason in _SUCCESSOR_FIRST:
+        return 0
+    if pool is None and proposal.action is Action.DRAIN:
+        return context.fleet.count  # Like the command, a person's drain counts each pool alone.
+    own = context.pools[proposal.member.name]
+    allowed = (
+        fleet_budget(context.fleet) if pool is None else budget_of(context.fleet, own)
+    ).missing
+    if not needs_substitute(context, proposal.reason, proposal.action):
+        allowed = max(1, allowed)
+    # VMs that a cost limit blocks are missing already. One is left, so that work without a surge can end.
+    blocked = _as_in_spec(ledger, pool) - ledger.wanted[pool]
+    return max(min(1, allowed), allowed - blocked)
+
+
+def _as_in_spec(ledger: Ledger, pool: str | None) -> int:
+    return sum(each.count for each in ledger.context.fleet.pools if pool in {None, each.name})
+
+
+def _not_awaited(ledger: Ledger, member: Member, pool: str | None, answer: Answer) -> int:
+    """Count the wanted VMs that are missing for good. Otherwise one of them would stop every replacement."""
+    found = ledger.lasting[pool, Answer.NO]
+    if answer is Answer.YES:
+        found += ledger.lasting[pool, Answer.UNKNOWN]
+    own = ledger.context.pools[member.name]
+    # Without a substitute, the VM may be the surplus that stands in for the VMs of the other pools.
+    if pool is None and has_substitutes(ledger.context, own):
+        found += ledger.uncreated.total() - ledger.uncreated[own.name]
+    return found
+
+
+def is_missed(ledger: Ledger, member: Member) -> bool:
+    """Whether fewer VMs than wanted serve without a VM, apart from those that are missing for good."""
+
+    def wanted(pool: str | None, answer: Answer) -> int:
+        return ledger.wanted[pool] - _not_awaited(ledger, member, pool, answer)
+
+    return ledger.counts.shortage(member, wanted) is not None
+
+
+def is_last(ledger: Ledger, member: Member) -> bool:
+    """Whether no other VM of its pool serves."""
+    return ledger.counts.shortage(member, lambda pool, _: min(1, ledger.wanted[pool])) is not None
+
+
+def stands_in(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """Return that a VM of a removed pool is kept, because the other pools lack VMs that it may stand in for."""
+    context, member = ledger.context, proposal.member
+    answer = context.serving[member.name]
+    lacking = {
+        pool.name: missing
+        for pool in context.fleet.pools
+        if (missing := pool.count - ledger.counts.available(pool.name)) > 0
+    }
+    # One without a power state may be off, and a locked one may be there for another purpose.
+    others = sum(
+        context.serving[other.name] in {Answer.YES, answer}
+        for other in context.by_phase.outside
+        if other is not member and other.name not in ledger.admitted
+        if context.blockers.may_delete(other.name) and not depends_on_unknown_power(other.instance)
+    )
+    if answer is Answer.NO or proposal.early or others >= sum(lacking.values()):
+        return None
+    pool = next(iter(lacking))
+    awaited = f"all VMs of pool {pool}" if pool else "all VMs of the fleet"
+    words = f"{proposal.why}, and its deletion is approved; it is kept until {awaited} serve"
+    return Blocked(Prevented.AVAILABILITY, words)

@@ -1,0 +1,154 @@
+"""The ledger: what is left of a fleet after the proposals that the gate has admitted so far."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.work import is_overdue
+from controller.core.gate.counts import count_serving
+from controller.core.gate.proposal import WORK, Kind
+from controller.core.gate.quorum import voting_group
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import REPAIRS
+from controller.core.scaling import last_proven, substitutes
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Mapping, Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.gate.counts import ServingCounts
+    from controller.core.gate.proposal import Proposal
+    from controller.core.gate.quorum import VotingGroup
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Blocked
+    from controller.core.scaling.victims import DeletionGuard
+
+
+@dataclass(frozen=True, slots=True)
+class TemplateOnTrial:
+    """A rollout that has not passed its steps: the VMs that it has yet to replace, and the end of the bake time."""
+
+    outdated: frozenset[str]
+    baked_at: datetime | None
+
+
+@dataclass(frozen=True, slots=True)
+class Ledger:
+    """The VMs that a fleet has left. In keys, a pool's name stands for the pool and None for the whole fleet.
+
+    Attributes:
+        context: The input of the plan.
+        wanted: How many VMs should be available.
+        counts: How many are.
+        sizes: How many VMs each pool has, with those that the plan creates.
+        voters: The voting group; None without ``quorum``.
+        keepers: The rules with which features keep VMs in a scale-in.
+        admitted: The proposals so far, by VM name.
+        inferred: How many of them delete a VM because of its state.
+        out_of_service: VMs that served, and are being drained, restarted or replaced.
+        short_domains: Domains in which a VM is being created.
+        lasting: VMs that are not available and that nothing will bring back, by whether they may serve.
+        uncreated: VMs that pools lack and cannot get now.
+        on_trial: The pools whose new template is not proven yet.
+        try_successor: Returns why the successor of a VM could not be created after some others have left.
+    """
+
+    context: PlanningContext
+    wanted: Mapping[str | None, int]
+    counts: ServingCounts
+    sizes: Counter[str]
+    voters: VotingGroup | None = None
+    keepers: tuple[DeletionGuard, ...] = ()
+    admitted: Mapping[str, Proposal] = field(default_factory=dict)
+    inferred: int = 0
+    out_of_service: tuple[Member, ...] = ()
+    short_domains: frozenset[str] = frozenset()
+    lasting: Counter[tuple[str | None, Answer]] = field(default_factory=Counter)
+    uncreated: Counter[str] = field(default_factory=Counter)
+    on_trial: Mapping[str, TemplateOnTrial] = field(default_factory=dict)
+    try_successor: Callable[[str, Collection[str]], Blocked | None] = lambda _name, _leaving: None
+
+    @property
+    def leaving(self) -> set[str]:
+        """The VMs whose deletion is admitted."""
+        return {name for name, proposal in self.admitted.items() if proposal.deletes}
+
+    def after(self, proposal: Proposal) -> Ledger:
+        """Return the ledger without the VM of a proposal. A second one for the same VM takes nothing more away."""
+        member = proposal.member
+        earlier = self.admitted.get(member.name)
+        entry = replace(proposal, kind=proposal.kind | earlier.kind) if earlier else proposal
+        admitted = {**self.admitted, member.name: entry}
+        inferred = self.inferred + (Kind.INFERRED in proposal.kind)
+        if earlier or Kind.CLEAN_UP in proposal.kind:
+            return replace(self, admitted=admitted, inferred=inferred)
+        sizes, pool = self.sizes, self.context.pools.get(member.name)
+        if pool and proposal.deletes and member.name in self.counts.serving:
+            sizes = sizes - Counter([pool.name])
+        is_voter = pool is None or member.name in self.counts.serving
+        return replace(
+            self,
+            admitted=admitted,
+            inferred=inferred,
+            sizes=sizes,
+            counts=self.counts.without(member),
+            voters=self.voters.without(member) if self.voters and is_voter else self.voters,
+            keepers=tuple(keeper.without(member) for keeper in self.keepers),
+            out_of_service=self.out_of_service + (member,) * self._is_a_change(proposal),
+        )
+
+    def _is_a_change(self, proposal: Proposal) -> bool:
+        """Whether other work has to wait for this one: it takes a voter, or a VM that served before its drain."""
+        name = proposal.member.name
+        record = self.context.disruption_records.get(name)
+        if not (record and proposal.kind & WORK) or is_overdue(self.context, record):
+            return False
+        # A drain may make the probe fail.
+        has_served = self.counts.serving.get(name) is not Answer.NO or (
+            record.drained_at is not None and proposal.reason not in REPAIRS
+        )
+        return has_served or self.voters is not None
+
+    def available_by_domain(self, pool: str | None) -> Counter[str]:
+        """Count the available VMs of a pool, or of the fleet, in each zone or fault domain."""
+        context = self.context
+        return context.domains(
+            member
+            for member in context.by_phase.active
+            if self.counts.serving.get(member.name) is Answer.YES
+            and member.name not in self.admitted
+            and pool in {None, context.pools[member.name].name}
+        )
+
+
+def open_ledger(context: PlanningContext, members: Sequence[Member] = ()) -> Ledger:
+    """Return the ledger of these VMs. VMs of removed pools vote, but stand in for no VM of another pool."""
+    wanted: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
+    wanted[None] = context.fleet.count
+    voters = (*members, *context.by_phase.outside)
+    return Ledger(
+        context,
+        wanted,
+        count_serving(context, members),
+        Counter(context.pools[member.name].name for member in members),
+        voting_group(context, voters) if context.fleet.quorum else None,
+    )
+
+
+def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> Ledger:
+    """Return the ledger for a scale-in of the ``counted`` VMs. Those that are being replaced serve until they are deleted."""
+    names = {member.name for member in counted}
+    replaced = (
+        member
+        for member in context.by_phase.active
+        if member.name in context.decisions.replacing and member.name not in names
+    )
+    keepers: tuple[DeletionGuard, ...] = (
+        *substitutes.guards(context, counted),
+        *last_proven.guards(context),
+        *(keeper for rule in context.scale_in_rules if (keeper := rule(context))),
+    )
+    return replace(open_ledger(context, (*counted, *replaced)), keepers=keepers)

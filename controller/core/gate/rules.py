@@ -1,0 +1,233 @@
+"""Why a VM may be taken out of service now: no row of ``RULES`` objects.
+
+Each rule looks at one proposal and at the ledger, which already lacks the VMs that were admitted before. So two features can never
+spend the same spare VM.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.core.context import failed_deletions
+from controller.core.disruption.budget import budget_of
+from controller.core.disruption.work import is_overdue, successors
+from controller.core.gate import floor
+from controller.core.gate.proposal import WORK, Kind
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.topology import REGION
+from controller.core.protection import disruption_blockers, limits
+from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from controller.core.gate.ledger import Ledger
+    from controller.core.gate.proposal import Proposal
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """A row of ``RULES``: the function that may object, and the kinds of proposals that it judges."""
+
+    objection: Callable[[Ledger, Proposal], Blocked | None]
+    kinds: Kind
+
+
+def refusal(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """Return the first objection to a proposal; None if its VM may be taken out of service."""
+    for rule in RULES:
+        if rule.kinds & proposal.kind and (objection := rule.objection(ledger, proposal)):
+            return objection
+    return None
+
+
+def _protected(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """Locks, holds and suspensions."""
+    context, member = ledger.context, proposal.member
+    if not proposal.deletes:
+        is_asked = proposal.reason is Reason.ASKED
+        return disruption_blockers.protection(context, member, proposal.action, is_asked=is_asked)
+    blocker = context.blockers.by_name.get(member.name)
+    return Blocked(blocker.reason, blocker.detail, until=blocker.until) if blocker else None
+
+
+def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """No other reason deletes the VMs that an unapproved edit would remove. The plan shows a scale-in itself, and holds it."""
+    context, name = ledger.context, proposal.member.name
+    if proposal.kind is Kind.POOL_REMOVAL:
+        approval = needed_approval(context)
+        is_given = approval is not None and approval.removes_pool and approval.given
+        return None if is_given else Blocked(Prevented.APPROVAL, f"{proposal.why}, so it is kept")
+    if not (proposal.deletes and is_scale_in_unapproved(context)):
+        return None
+    pool = context.pools[name].name
+    if name in successors(context) or ledger.sizes[pool] <= ledger.wanted[pool]:
+        return None
+    words = "it is kept because the deletion of surplus VMs is not approved"
+    return Blocked(Prevented.APPROVAL, words)
+
+
+def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A deletion that Azure could not carry out is repeated only after a delay."""
+    name = proposal.member.name
+    return failed_deletions.blocker(ledger.context, name) if proposal.deletes else None
+
+
+def _meltdown(ledger: Ledger, _: Proposal) -> Blocked | None:
+    """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it."""
+    context = ledger.context
+    is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
+    if is_overridden or not limits.is_meltdown(context.fleet, context.by_phase):
+        return None
+    return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context))
+
+
+def _max_delete(ledger: Ledger, _: Proposal) -> Blocked | None:
+    """``limits.maxDelete`` bounds what a wrong inference can destroy in one pass."""
+    context = ledger.context
+    has_room = ledger.inferred < limits.inferred_cap(context.fleet.limits, context.size)
+    if has_room or limits.overridden(context.fleet.limits, "maxDelete", context.now):
+        return None
+    return Blocked(Prevented.MAX_DELETE, limits.max_delete_words(context.fleet.limits))
+
+
+def _floor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """Enough other VMs are available. Removing a VM that does not serve costs no availability."""
+    return _for_action(floor.shortage(ledger, proposal), proposal)
+
+
+def _kept_by_feature(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A scale-in keeps busy workers, the originals of substitutes, and so on: see ``ledger_for_scale_in``."""
+    for keeper in ledger.keepers:
+        if blocker := keeper.blocker(proposal.member):
+            return Blocked(blocker.reason, blocker.detail, until=blocker.until)
+    return None
+
+
+def _majority(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """The healthy voters that remain are a majority."""
+    voters = ledger.voters
+    if voters is None:
+        return None
+    is_work = bool(proposal.kind & WORK)
+    is_drained = ledger.context.fleet.drain is not None and voters.desired > 1
+    # A voter that is drained or restarted stays a member of the group.
+    stays = is_work and (is_drained or not proposal.deletes)
+    return _for_action(voters.shortage(proposal.member, stays=stays), proposal)
+
+
+def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
+    if found is None or proposal.deletes:
+        return found
+    words = found.detail.replace("one is deleted", "one is taken out of service")
+    return replace(found, detail=words)
+
+
+def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A VM is replaced only if its pool keeps its size, apart from ``maxUnavailable``."""
+    context, name = ledger.context, proposal.member.name
+    # A slot gets its next VM only after this deletion.
+    if not proposal.deletes or proposal.early or context.fleet.identity:
+        return None
+    # Other work has the surge, and may be waiting for this pool to be whole again.
+    has_no_surge = name not in context.decisions.replacing
+    if has_no_surge and context.health[name] is Answer.NO:
+        return None
+    pool = context.pools[name]
+    least = ledger.wanted[pool.name] - budget_of(context.fleet, pool).missing
+    words = "it is kept because no VM can be created in its place yet"
+    return Blocked(Prevented.AVAILABILITY, words) if ledger.sizes[pool.name] <= least else None
+
+
+def _successor_fits(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A VM that works goes before its successor exists only if quota, sizes and subnets let that one be created."""
+    return ledger.try_successor(proposal.member.name, ledger.leaving)
+
+
+def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """If there is room for it, one VM with the earlier template serves until the new one has passed its steps."""
+    context, member = ledger.context, proposal.member
+    if proposal.reason is not Reason.DRIFTED or not proposal.deletes:
+        return None
+    pool = context.pools[member.name]
+    trial = ledger.on_trial.get(pool.name)
+    has_room = 0 < pool.count < ledger.sizes[pool.name]
+    if trial is None or not has_room or context.health[member.name] is not Answer.YES:
+        return None
+    if trial.outdated - ledger.leaving - {member.name}:
+        return None
+    words = "it is the last VM with the earlier template, and is kept until the new ones have passed the last step"
+    return Blocked(Prevented.ROLLOUT_STEP, words, until=trial.baked_at)
+
+
+def _one_voter(ledger: Ledger, _: Proposal) -> Blocked | None:
+    """Only one voter changes at a time, whether it is available or not."""
+    if ledger.voters is None:
+        return None
+    if ledger.voters.changing or not ledger.out_of_service:
+        return ledger.voters.other_change()
+    words = (
+        f"{ledger.out_of_service[0].name} is being changed, and only one voter may change at a time"
+    )
+    return Blocked(Prevented.QUORUM, words)
+
+
+def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """VMs that serve are disrupted in one zone at a time: applications that keep a copy in each tolerate the loss of one."""
+    member, topology = proposal.member, ledger.context.topology
+    if ledger.counts.serving[member.name] is Answer.NO or topology.kind == REGION:
+        return None
+    busy = set(map(topology.domain_of, ledger.out_of_service))
+    if ledger.short_domains and floor.is_missed(ledger, member):
+        busy |= ledger.short_domains
+    others = busy - {topology.domain_of(member)}
+    if not others:
+        return None
+    words = f"VMs in {topology.name(min(others))} are being changed; one {topology.noun} is changed at a time"
+    return Blocked(Prevented.OTHER_ZONE, words)
+
+
+def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """While a scale-in drains or deletes a voter, no work on another one that may vote begins."""
+    context = ledger.context
+    if ledger.voters is None or context.health[proposal.member.name] is Answer.NO:
+        return None
+    names = [name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN]
+    records = filter(None, map(context.disruption_records.get, names))
+    if (
+        not names
+        or is_scale_in_unapproved(context)
+        or any(is_overdue(context, rec) for rec in records)
+    ):
+        return None
+    words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
+    return Blocked(Prevented.QUORUM, words)
+
+
+_SHRINKING = Kind.SCALE_IN | Kind.POOL_REMOVAL
+
+RULES = (
+    # What a person has forbidden comes first: it does not end by waiting, so it is the reason to show.
+    Rule(_protected, Kind.CLEAN_UP | _SHRINKING | WORK),
+    Rule(_approved, Kind.POOL_REMOVAL | Kind.DISRUPTION),
+    Rule(_failed_recently, Kind.CLEAN_UP),
+    Rule(_meltdown, Kind.INFERRED),
+    Rule(_max_delete, Kind.INFERRED),
+    # What the fleet must keep. These are asked again in each pass of a drain.
+    Rule(_floor, Kind.SCALE_IN | WORK),
+    Rule(floor.stands_in, Kind.POOL_REMOVAL),
+    Rule(_kept_by_feature, Kind.SCALE_IN),
+    Rule(_one_voter, _SHRINKING),
+    Rule(_majority, _SHRINKING | WORK),
+    # What it must get in return.
+    Rule(_has_successor, Kind.DISRUPTION),
+    Rule(_successor_fits, WORK),
+    Rule(_last_proven, Kind.DISRUPTION),
+    # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
+    Rule(_one_voter, Kind.DISRUPTION),
+    Rule(_one_domain, Kind.DISRUPTION),
+    Rule(_scale_in_first, Kind.DISRUPTION),
+)
+"""The plan shows the first objection."""

@@ -1,0 +1,200 @@
+"""The ledger for the work on marked VMs: what is already out of service, what is on its way, and what will not come back."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.cost.planning import allowance_after
+from controller.core.disruption import marking
+from controller.core.disruption.candidate import Effect
+from controller.core.disruption.causes import find_candidates
+from controller.core.disruption.disruption_records import without_traffic
+from controller.core.gate import successor
+from controller.core.gate.ledger import TemplateOnTrial, open_ledger
+from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.reasons import REPAIRS, Prevented, Reason
+from controller.core.model.tags import REPLACES
+from controller.core.protection import disruption_blockers, limits
+from controller.core.rollout import advance, members, steps
+from controller.core.rollout.failures import grace_period
+from controller.core.scaling import early_deletion, scaling
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.gate.ledger import Ledger
+    from controller.core.model.observed import Member
+
+
+def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
+    """Return the ledger after the scaling.
+
+    Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them.
+    """
+    records = context.disruption_records
+    serving = {
+        **context.serving,
+        **{name: Answer.NO for name, record in records.items() if record.has_no_traffic},
+        **{
+            work.member.name: context.health[work.member.name]
+            for work in marking.select(context).active
+            if work.can_be_undrained
+        },
+    }
+    ledger = open_ledger(replace(context, serving=serving), draft.active)
+    present = [member for member in draft.active if member.name not in draft.admitted]
+    sizes = ledger.sizes + Counter({pool.name: len(new.choices) for pool, new in draft.placed})
+    wanted = _desired(context, draft, present)
+    return replace(
+        ledger,
+        context=context,
+        wanted=wanted,
+        sizes=sizes,
+        out_of_service=tuple(_out_of_service(context)),
+        short_domains=frozenset(_short_domains(context, draft)),
+        lasting=_lasting(context, present),
+        uncreated=Counter({pool.name: wanted[pool.name] for pool in context.fleet.pools}) - sizes,
+        on_trial=dict(_on_trial(context)),
+        try_successor=lambda name, leaving: successor.obstacle(
+            context, find_candidates(context)[name], leaving
+        ),
+    )
+
+
+def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]:
+    for pool in context.fleet.pools:
+        progress = advance.advance(context).get(pool.name)
+        if progress and steps.present_step(context.fleet, progress) is not None:
+            outdated = frozenset(vm.name for vm in members.outdated(context, pool, progress))
+            outdated = outdated.difference(steps.skipped(context, pool, progress))
+            yield pool.name, TemplateOnTrial(outdated, steps.baked_at(context.fleet, progress))
+
+
+def _out_of_service(context: PlanningContext) -> Iterator[Member]:
+    """Yield the VMs that served until their request was sent, and those whose drain a person's request takes over now."""
+    selection = marking.select(context)
+    for work in selection.active:
+        was_serving = work.candidate.reason not in REPAIRS
+        interrupts = work.record.action not in {Action.UPDATE, Action.START}
+        if work.record.acted_at and was_serving and interrupts:
+            yield work.member
+    for candidate in selection.new:
+        record = context.disruption_records.get(candidate.member.name)
+        if record and record.waits and record.drained_at and not record.stays_drained:
+            yield candidate.member
+
+
+def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    yield from map(context.topology.domain_of, context.by_phase.creating)
+    yield from (choice.cell.domain for _, placed in draft.placed for choice in placed.choices)
+    if context.fleet.identity:
+        # A slot lacks its VM from the deletion on, also while its disks are prepared.
+        yield from map(context.topology.domain_of, context.by_phase.deleting)
+        yield from draft.awaited_in
+
+
+def _replicas(context: PlanningContext) -> dict[str | None, int]:
+    found: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
+    return {**found, None: context.fleet.count}
+
+
+def _desired(
+    context: PlanningContext, draft: PlanDraft, present: Sequence[Member]
+) -> dict[str | None, int]:
+    """Return the replicas of each pool and of the fleet (None), as far as the cost limits allow them.
+
+    If a VM waited for more, it would stay beside its substitute, and the fleet would be above its limit.
+    """
+    found, pools = _replicas(context), context.fleet.pools
+    if context.fleet.quorum or not draft.limited_pools:
+        return found
+    allowed = allowance_after(context, draft)
+    found |= {name: allowed.count(name) for name in draft.limited_pools}
+    # The surplus VMs of a pool that has become smaller serve in place of the blocked ones.
+    surplus = sum(max(0, len(context.members_of(one, present)) - one.count) for one in pools)
+    total = sum(found[one.name] for one in pools) + min(surplus, allowed.released.total())
+    return {**found, None: min(total, context.fleet.count)}
+
+
+def _lasting(
+    context: PlanningContext, present: Sequence[Member]
+) -> Counter[tuple[str | None, Answer]]:
+    """Count the VMs that are not available and will stay so, by pool or fleet and by whether they may serve."""
+    return Counter(
+        (pool, answer)
+        for member in present
+        if (answer := context.serving[member.name]) is not Answer.YES and _is_stuck(context, member)
+        for pool in (context.pools[member.name].name, None)
+    )
+
+
+def _is_stuck(context: PlanningContext, member: Member) -> bool:
+    candidate = find_candidates(context).get(member.name)
+    if member.name in context.decisions.replacing:
+        return False
+    if member.name not in context.disruption_records and member.name in without_traffic(
+        context.observed
+    ):
+        return True
+    if candidate and _is_next(context, candidate):
+        return False
+    if disruption_blockers.is_off_on_purpose(context, member):
+        return True
+    found, now = member.instance, context.now
+    is_young = members.may_have_broken_template(member, now)
+    # A substitute is not one of the desired VMs, so the floor is no lower without it.
+    before = found.tags.get(REPLACES)
+    is_successor = before in context.decisions.replacing or (is_young and before in context.pools)
+    is_kept = (
+        candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
+    )
+    is_young = is_young and not is_kept
+    if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
+        return False
+    is_settled = classify(found, now) not in {
+        Phase.CREATING,
+        Phase.RUNNING,
+    } and not depends_on_unknown_power(found)
+    return is_settled and now >= context.since(member) + grace_period(context.fleet)
+
+
+def _is_next(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a VM that does not serve is being worked on, or will be without waiting for others."""
+    is_due_later = one.obstacle is not None and one.obstacle.reason in {
+        Prevented.GRACE_PERIOD,
+        Prevented.COOLDOWN,
+    }
+    is_repaired = one.reason in REPAIRS and is_due_later
+    # A late creation request delays the deletion of a VM only for some minutes.
+    is_delayed = one.obstacle is not None and one.obstacle.reason is Prevented.OPEN_SERIAL
+    return (
+        one.effect is Effect.NONE
+        or is_repaired
+        or is_delayed
+        or (
+            one.effect < Effect.FORBIDS
+            and one.has_begun(context.disruption_records.get(one.member.name))
+        )
+    )
+
+
+def missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:
+    """Return how many VMs are taken out of service before others serve, because there is no room for these."""
+    is_creating = any(placed.choices for _, placed in draft.placed) or context.by_phase.creating
+    is_forbidden = context.fleet.quorum or context.fleet.update.max_unavailable is not None
+    if is_creating or is_forbidden or not early_deletion.lacks_room(draft.blocked):
+        return 0
+    has_begun = any(record.drained_at for record in context.disruption_records.values())
+    if draft.giving_way and not has_begun:
+        return 0
+    marked = [one for one in present if one.name in context.decisions.replacing]
+    others = [one for one in present if one.name not in context.decisions.replacing]
+    if not scaling.creatable(context, others, marked):
+        return 0
+    return max(1, context.fleet.count // early_deletion.ONE_IN)
