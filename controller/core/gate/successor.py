@@ -71,7 +71,8 @@ def _refusal(
     """Return why the successor of a VM cannot be created; None if it can, or exists."""
     pool = context.pools[member.name]
     # A creation may still be refused, so such a VM is placed again.
-    absent = {member.name, *leaving, *(vm.name for vm in context.by_phase.creating), *context.lost}
+    removed = {member.name, *leaving, *(vm.name for vm in context.by_phase.creating)}
+    absent = removed | context.lost
     staying = [vm for vm in context.by_phase.active if vm.name not in absent]
     lacking = {
         each.name: each.count - len(context.members_of(each, staying))
@@ -80,7 +81,7 @@ def _refusal(
     if lacking[pool.name] <= 0 and not context.fleet.identity:
         return None
     lacking[pool.name] -= 1
-    gone = [vm for vm in context.by_phase.live if vm.name in absent - context.lost]
+    gone = [vm for vm in context.by_phase.live if vm.name in removed]
     trial = Trial(_after_removal(context, member, gone), staying)
     target = _target(context, pool, reason)
     # Missing VMs have the first claim on what the removal frees.
