@@ -11,7 +11,12 @@ from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.rollout.rollout_notes import describe_all
-from controller.core.status.spec_match import DRAINED, INSTANCES_NEED_PERSON, will_change
+from controller.core.status.spec_match import (
+    AVAILABILITY_UNKNOWN,
+    DRAINED,
+    INSTANCES_NEED_PERSON,
+    will_change,
+)
 from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
@@ -59,6 +64,7 @@ _REMEDIES = {
     ROLLOUT_STUCK: "correct or undo the edit of the spec, or repair the VMs that do not serve; `evenkeel rollout resume` ends a pause",
     REPLACEMENT_STUCK: "repair the new VM, or withdraw the request with `evenkeel replace --cancel`",
     DRAINED: "put the VMs back into service with `evenkeel drain --cancel`",
+    AVAILABILITY_UNKNOWN: "check the VMs and the source that does not confirm them; Evenkeel repairs none of them",
     "ImageMissing": "edit the template, so that it names an image that works",
 }
 

@@ -168,7 +168,7 @@ class Pages:
         """Return the page of a fleet; ``query`` filters its VMs. Raises ``NoSuchPageError``."""
         card = self._find(view, name)
         plan, observed_fleet = card.plan, observed_fleet_of(card.state)
-        instances = instances_of(observed_fleet) if observed_fleet else ()
+        instances = instances_of(observed_fleet, card.plan) if observed_fleet else ()
         shown = PlanView(plan, observed_fleet) if plan else None
         rows = rows_of(shown) if shown else ()
         message, fleet_view = card.health.message, fleet_view_of(card.state)
@@ -237,7 +237,7 @@ class Pages:
         card = self._find(view, name)
         observed_fleet = observed_fleet_of(card.state)
         wanted = instance.lower()
-        known = instances_of(observed_fleet) if observed_fleet else ()
+        known = instances_of(observed_fleet, card.plan) if observed_fleet else ()
         facts = next((one for one in known if one.name.lower() == wanted), None)
         rows = rows_of(PlanView(card.plan, observed_fleet)) if card.plan else ()
         row = next((one for one in rows if one.name.lower() == wanted), None)

@@ -267,7 +267,7 @@ def _plan(fleet_view: FleetView, screen: Screen, printed: Mapping[str, str]) -> 
 
 
 def _instances(fleet_view: FleetView, screen: Screen, all_instances: str) -> list[str]:
-    found = instances_of(fleet_view.observed_fleet)
+    found = instances_of(fleet_view.observed_fleet, fleet_view.plan)
     now = fleet_view.observed_fleet.observed.observed_at
     rows = [_row(one, now) for one in found[:MAX_INSTANCES]]
     table = [_HEADERS, *rows]

@@ -94,7 +94,11 @@ def explain_instance_text(
 def find_instance(fleet_view: FleetView, name: str) -> tuple[InstanceFacts | None, Row | None]:
     """Return an instance and its row in the plan; the case of the name does not matter."""
     wanted = name.lower()
-    facts = [one for one in instances_of(fleet_view.observed_fleet) if one.name.lower() == wanted]
+    facts = [
+        one
+        for one in instances_of(fleet_view.observed_fleet, fleet_view.plan)
+        if one.name.lower() == wanted
+    ]
     rows = [
         row
         for row in rows_of(PlanView(fleet_view.plan, fleet_view.observed_fleet))

@@ -153,7 +153,7 @@ def _state(item: Item, now: datetime) -> str:
         out_of_service=bool(item.get("outOfService")),
         warm=bool(item.get("warm")),
         quarantined=bool(item.get("quarantined")),
-        power_unknown=bool(item.get("powerUnknown")),
+        is_unknown=bool(item.get("powerUnknown") or item.get("availabilityUnknown")),
     )
 
 

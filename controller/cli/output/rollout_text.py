@@ -10,7 +10,7 @@ from controller.cli.output.columns import pad
 from controller.cli.output.plan_text import cost_lines
 from controller.cli.output.screen import Paint, legible
 from controller.core.disruption import disruption_notes
-from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.availability import Answer, Phase
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import some, time_of_day
@@ -69,8 +69,10 @@ class RolloutStatus:
         """Return ``Available`` for a VM that serves, otherwise its state."""
         if self.context.serving.get(member.name) is Answer.YES:
             return "Available"
-        phase = classify(member.instance, self.context.now)
-        return "Starting" if phase is Phase.RUNNING else str(phase)
+        found = self.context.availability[member.name]
+        if found.phase is not Phase.RUNNING:
+            return str(found.phase)
+        return "Unknown" if found.is_unknown else "Starting"
 
 
 def progress_bar(done: int, total: int) -> str:

@@ -27,6 +27,7 @@ from controller.core.guard import quarantine as guard_quarantine
 from controller.core.guard import workers as guard_workers
 from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.guard.proposal import Proposal
+from controller.core.model.availability import is_provisioned
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.model.reasons import Reason
@@ -260,7 +261,7 @@ def _install_obstacles(found: Instance, extension: str) -> Iterator[str]:
 
     Installing an extension a second time runs its script again.
     """
-    if found.provisioning_state is not ProvisioningState.SUCCEEDED:
+    if not is_provisioned(found):
         yield f"which is {found.provisioning_state}"
     if found.extensions is None:
         yield "whose extensions are unknown"

@@ -138,9 +138,7 @@ def _power(_context: PlanningContext, _pool: Pool | None, member: Member) -> _Fi
     if power is PowerState.RUNNING:
         return None
     if power is PowerState.UNKNOWN:
-        return _Finding(
-            _Kind.DOUBTFUL, source, "Azure shows no power state for it", is_unheard=True
-        )
+        return _Finding(_Kind.DOUBTFUL, source, "Azure shows no power state for it")
     return _Finding(_Kind.BUSY, source, "Azure is starting it")
 
 

@@ -103,6 +103,9 @@ def _fails_at(context: PlanningContext, member: Member) -> datetime:
 
 def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:
     """Whether a failed VM is replaced. One that was updated in place is not: it may have data."""
+    # A worker that is only in doubt may have a job, and the replacement of a failed VM does not wait for that.
+    if context.fleet.scale_in.idle_metric and context.availability[member.name].is_unconfirmed:
+        return False
     if context.fleet.update.replace is ReplacePolicy.NEVER or not members.was_created(
         member, progress
     ):

@@ -55,12 +55,23 @@ def remedy_of(
         return Remedy("Evenkeel deletes it")
     if phase in FAILED_OR_EVICTED:
         return _of_leaving(fleet, plan, member.name)
-    work = next((one for one in plan.disruptions if one.instance == member.name), None)
-    found = _of_work(plan, work, now) if work else _later(plan, member, phase, now)
+    found = _next_step(plan, member, phase, now)
     if found is not None and not found.needs_person:
         return found
     by_hand = _by_hand(fleet, member, phase)
     return Remedy(f"{found.words}. Or {by_hand}" if found else by_hand, needs_person=True)
+
+
+def _next_step(plan: Plan, member: Member, phase: Phase, now: datetime) -> Remedy | None:
+    """What Evenkeel does with a VM that it keeps for now; None if nothing helps it."""
+    judged = plan.not_available.get(member.name, AVAILABLE)
+    if judged.is_unheard and judged.is_overdue(now):
+        # No rollout or replacement can end this: the source would confirm no new VM either.
+        return Remedy(
+            "look for a common cause, because the source confirms too few VMs", needs_person=True
+        )
+    work = next((one for one in plan.disruptions if one.instance == member.name), None)
+    return _of_work(plan, work, now) if work else _later(plan, member, phase, now)
 
 
 def _is_held(plan: Plan, name: str) -> bool:

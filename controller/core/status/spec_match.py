@@ -117,11 +117,12 @@ def running_vms(fleet: Fleet, observed: Observed, plan: Plan) -> Running:
     out, not_available = out_of_service(observed), plan.not_available
     members = [member for member in observed.owned if member.name not in out]
     certain = [member for member in members if member.name not in not_available]
-    # These are not missing: a broken hook or metric has a reason of its own.
+    # These are not missing: a broken hook or metric, or a missing power state, has a reason of its own.
     doubted = {
         name
         for name, found in not_available.items()
-        if found.is_unconfirmed and (found.is_unheard or found.source in _OUTSIDE_SOURCES)
+        if found.source in _OUTSIDE_SOURCES
+        or (found.source is AvailabilitySource.AZURE and found.is_unconfirmed and found.is_unknown)
     }
     unconfirmed = [member for member in members if member.name in doubted]
     both = (*certain, *unconfirmed)
@@ -194,7 +195,8 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         if phase in _NEEDS_PERSON and is_kept:
             found.setdefault(phase, []).append(member.name)
     for name, judged in plan.not_available.items():
-        if judged.is_unconfirmed and judged.is_overdue(now) and name not in leaving:
+        is_kept = judged.is_unheard or name not in leaving
+        if judged.is_unconfirmed and judged.is_overdue(now) and is_kept:
             found.setdefault(Phase.RUNNING, []).append(name)
     return {phase: tuple(names) for phase, names in found.items()}
 
@@ -414,7 +416,11 @@ def _unconfirmed(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
             by_cause.setdefault(found.cause, []).append(name)
     for cause, names in by_cause.items():
         lasting = overdue.issuperset(names)
-        yield Mismatch(AVAILABILITY_UNKNOWN, f"{some(names)}: {cause}", lasting, unknown=True)
+        # A rollout would wait for such a source without end.
+        stalls = lasting and plan.not_available[names[0]].is_unheard and not _is_moving(plan)
+        yield Mismatch(
+            AVAILABILITY_UNKNOWN, f"{some(names)}: {cause}", lasting, unknown=True, stalls=stalls
+        )
 
 
 def _without_power_state(running: Running) -> Iterator[Mismatch]:

@@ -76,7 +76,9 @@ async def _observe(work: ExecutionContext, steps: Sequence[Install]) -> Mapping[
     names = [step.instance for step in steps]
     snapshot = await observe_members(work.fleet, work.provider, work.clock, names=names)
     fresh = read_snapshot(work.fleet.ref, snapshot, work.observed.catalog)
-    fresh = versions.with_versions(fresh, work.observed.versions)
+    fresh = versions.with_versions(
+        extensions.as_owned_by(work.fleet, fresh), work.observed.versions
+    )
     return {member.name.lower(): member for member in fresh.managed}
 
 

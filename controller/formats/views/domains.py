@@ -11,7 +11,6 @@ from controller.core.disruption.disruption_records import out_of_service
 from controller.core.model.availability import (
     Phase,
     classify,
-    depends_on_unknown_power,
     is_surely_off,
 )
 from controller.core.model.reasons import Prevented, Reason
@@ -133,7 +132,7 @@ def _existing(observed_fleet: ObservedFleet, plan: Plan) -> Iterator[tuple[str, 
     apart = {member.name for member in observed.warm + observed.quarantined}
     for member in (one for one in observed.members if one.name not in apart):
         is_drawn = member.owned or member.name in tagged
-        kind = _kind_of(member, observed.observed_at, blockers, out) if is_drawn else None
+        kind = _kind_of(member, observed.observed_at, blockers, out, plan) if is_drawn else None
         blocker = blockers.by_name.get(member.name)
         yield (
             topology.domain_of(member),
@@ -172,7 +171,7 @@ def _domain_of_new(step: Create) -> str:
 
 
 def _kind_of(
-    member: Member, now: datetime, blockers: DeletionBlockers, out: frozenset[str]
+    member: Member, now: datetime, blockers: DeletionBlockers, out: frozenset[str], plan: Plan
 ) -> VmKind:
     phase = classify(member.instance, now)
     if phase is Phase.DELETING or (phase is Phase.RUNNING and member.name in out):
@@ -184,6 +183,6 @@ def _kind_of(
         return VmKind.HELD
     if phase is Phase.CREATING:
         return NEW_KINDS[member.instance.priority]
-    if phase is not Phase.RUNNING or depends_on_unknown_power(member.instance):
+    if phase is not Phase.RUNNING or member.name in plan.not_available:
         return VmKind.NOT_READY
     return VmKind.SPOT if member.instance.priority is Priority.SPOT else VmKind.REGULAR

@@ -155,7 +155,7 @@ def instance_documents(fleet_view: FleetView) -> list[dict[str, Json]]:
     }
     return [
         one.document() | {"replacing": one.name in replacing} | work.get(one.name, {})
-        for one in instances_of(fleet_view.observed_fleet)
+        for one in instances_of(fleet_view.observed_fleet, fleet_view.plan)
     ]
 
 

@@ -25,6 +25,7 @@ from providers.base import Priority
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from controller.core.model.availability import Availability
     from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
@@ -41,7 +42,8 @@ class InstanceFacts:
     ``owned``: Evenkeel manages it. ``updated``: Evenkeel created it with the current template and a size of its pool.
     ``obstacle``: what prevents its deletion, None if nothing does.
     ``failure``: why its last operation or an extension failed. ``out_of_service``: it runs, but is drained or being restarted.
-    ``power_unknown``: its phase is Running, but Azure shows no power state.
+    ``power_unknown``: its phase is Running, but Azure shows no power state. ``doubt``: its phase is Running, but its
+    availability is unknown.
     """
 
     name: str
@@ -64,6 +66,7 @@ class InstanceFacts:
     warm: bool = False
     quarantined: bool = False
     power_unknown: bool = False
+    doubt: Availability | None = None
 
     @property
     def state(self) -> str:
@@ -73,7 +76,7 @@ class InstanceFacts:
             out_of_service=self.out_of_service,
             warm=self.warm,
             quarantined=self.quarantined,
-            power_unknown=self.power_unknown,
+            is_unknown=self.power_unknown or self.doubt is not None,
         )
 
     @property
@@ -117,10 +120,15 @@ class InstanceFacts:
             **({"warm": True} if self.warm else {}),
             **({"quarantined": True} if self.quarantined else {}),
             **({"powerUnknown": True} if self.power_unknown else {}),
+            **({"availabilityUnknown": _doubt_entry(self.doubt)} if self.doubt else {}),
         }
 
 
-def instances_of(observed_fleet: ObservedFleet) -> tuple[InstanceFacts, ...]:
+def _doubt_entry(doubt: Availability) -> dict[str, Json]:
+    return {"source": str(doubt.source), "cause": doubt.cause}
+
+
+def instances_of(observed_fleet: ObservedFleet, plan: Plan | None) -> tuple[InstanceFacts, ...]:
     """Return the facts of all instances of a scale set by name, including unmanaged ones."""
     blockers, observed = observed_fleet.blockers(), observed_fleet.observed
     pools = assign_pools(observed_fleet.fleet, observed.owned, observed.observed_at)
@@ -129,6 +137,13 @@ def instances_of(observed_fleet: ObservedFleet) -> tuple[InstanceFacts, ...]:
         _facts(member, observed_fleet, pools.get(member.name), blockers.by_name.get(member.name))
         for member in observed.members
     )
+    not_available = plan.not_available.items() if plan else ()
+    if doubts := {
+        name: judged
+        for name, judged in not_available
+        if judged.is_unknown and judged.is_unconfirmed
+    }:
+        found = (replace(facts, doubt=doubts.get(facts.name)) for facts in tuple(found))
     if warm := {member.name for member in observed.warm}:
         found = (replace(one, warm=one.name in warm) for one in tuple(found))
     if kept := {member.name for member in observed.quarantined}:

@@ -56,11 +56,11 @@ def state_word(
     out_of_service: bool,
     warm: bool = False,
     quarantined: bool = False,
-    power_unknown: bool = False,
+    is_unknown: bool = False,
 ) -> str:
     """Return the column STATE of a VM: ``Running``, or ``Running,OutOfService`` if it is drained or being restarted."""
     # The phase of such a VM is Running only because it may run.
-    phase = "Unknown" if power_unknown else phase
+    phase = "Unknown" if is_unknown else phase
     if quarantined:
         return f"{phase},Quarantined"
     if warm:

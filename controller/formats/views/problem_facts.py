@@ -16,10 +16,12 @@ if TYPE_CHECKING:
 
 def state_words(problem: MemberProblem, now: datetime) -> str:
     """Return the state of a VM with its duration: ``Failed for 5m``, ``Stopped for at least 2h``."""
+    # A running VM is a problem only if its availability is unknown.
+    state = "Unknown" if problem.phase == "Running" else problem.phase
     if problem.since is None:
-        return f"{problem.phase} for an unknown time"
+        return f"{state} for an unknown time"
     duration = human_duration(max(0.0, (now - problem.since).total_seconds()))
-    return f"{problem.phase} for {'' if problem.is_exact else 'at least '}{duration}"
+    return f"{state} for {'' if problem.is_exact else 'at least '}{duration}"
 
 
 def cause_words(problem: MemberProblem) -> str:

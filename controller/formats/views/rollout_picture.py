@@ -245,7 +245,7 @@ def _kinds(
     for step in plan.creates:
         if step.pool == rollout.pool and step.instance in accepted:
             yield step.instance, Kind.STARTING
-    for one in instances_of(seen):
+    for one in instances_of(seen, plan):
         if one.name in pools and pools[one.name].name == rollout.pool:
             busy = Kind.LEAVING if one.name in deleted else _busy(one, work.get(one.name))
             kind = _by_template(one, rollout, is_outdated=one.name in outdated)

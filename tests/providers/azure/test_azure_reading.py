@@ -134,6 +134,16 @@ def test_health_and_domain_are_read() -> None:
     assert instance.priority is Priority.SPOT
 
 
+def test_rich_unknown_is_a_report() -> None:
+    """Azure's state Unknown says that the application does not answer, and differs from a missing report."""
+    views = (
+        an_instance_view(vmHealth={"status": {"code": "HealthState/unknown"}}),
+        an_instance_view(),
+    )
+    found = [read_vm(instanceView=view).health for view in views]
+    assert found == [Health.UNHEALTHY, Health.UNKNOWN]
+
+
 def test_unique_id_of_spot_vms() -> None:
     """Only Spot VMs keep their vmId, in lower case."""
     found = [read_vm(priority=one, vmId="E2F9").unique_id for one in ("Spot", "Regular")]

@@ -1,0 +1,242 @@
+"""A VM is available only if every source that applies to it says so, and a doubt alone destroys no VM."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from controller.core.lifecycle import health_reads
+from controller.core.model.hooks import HookResult
+from controller.core.status.conditions import PassFacts, conditions_after
+from controller.spec.values import Action
+from providers.base import Extension, Failure, Health, ProvisioningState
+from providers.middleware import Middleware
+from providers.simulated.provider import SimulatedProvider
+from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, quick, template, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
+from tests.harness.worker_fleet import WorkerFleet
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from providers.base import Instance, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
+
+pytestmark = pytest.mark.slow
+FIRST_BOOT = template(health=None, customData={"inline": "#cloud-config\npackages: [nginx]\n"})
+
+
+@dataclass(eq=False)
+class Reports(Middleware):
+    """Changes what Azure shows of each VM: ``always``, and besides ``in_lists``. ``named`` are the VMs read by name."""
+
+    always: Callable[[Instance], Instance] = lambda instance: instance
+    in_lists: Callable[[Instance], Instance] = lambda instance: instance
+    named: list[str] = field(default_factory=list)
+
+    async def observe(
+        self,
+        ref: ScaleSetRef,
+        names: Sequence[str] | None = None,
+        leftovers: OrphanQuery | None = None,
+    ) -> ScaleSetSnapshot:
+        found = await super().observe(ref, names, leftovers)
+        self.named += names or ()
+        shown = map(self.always, found.instances)
+        return replace(
+            found, instances=tuple(shown if names is not None else map(self.in_lists, shown))
+        )
+
+
+def old_fleet(**spec: Any) -> tuple[RunningFleet, Reports]:
+    """A converged fleet whose VMs are past their progress deadline."""
+    web = RunningFleet(connect=lambda region: Reports(SimulatedProvider(region)), **spec)
+    web.skip(30)
+    return web, web.provider.inner
+
+
+def without_report(instance: Instance) -> Instance:
+    return replace(instance, health=Health.UNKNOWN)
+
+
+def silent(*names: str) -> Callable[[Instance], Instance]:
+    return lambda instance: without_report(instance) if instance.name in names else instance
+
+
+def states(web: RunningFleet) -> dict[str, str]:
+    return {name: found.state for name, found in web.plan.not_available.items()}
+
+
+def attention(web: RunningFleet) -> str:
+    """The reason and the message of NeedsAttention; empty if it is not true."""
+    history = conditions_after(None, PassFacts(status=web.last.status), web.region.clock.now)
+    found = history.condition("NeedsAttention")
+    return f"{found.reason}: {found.message}" if found.status == "True" else ""
+
+
+@pytest.mark.parametrize("is_daemon", [True, False])
+def test_silent_vm_needs_a_person(is_daemon: bool) -> None:
+    """A VM without a health report is unknown, is not repaired, and needs a person after the grace period, also in single passes."""
+    web, reports = old_fleet(repair={"graceMinutes": 10})
+    reports.always = silent(vm(2))
+    asked = []
+    for _ in range(4):
+        web.memory = web.memory if is_daemon else None
+        web.one_pass()
+        asked.append(bool(attention(web)))
+        web.skip(6)
+    assert (asked, states(web)) == ([False, False, True, True], {vm(2): "Unknown"})
+    assert (web.requests, web.last.status.ready, web.stalled) == ([], 2, "AvailabilityUnknown")
+    assert f"{vm(2)}: the Application Health extension has no report" in attention(web)
+    assert web.last.needs_person
+    reports.always = silent()
+    web.converge(5)
+
+
+def test_new_vm_starts_until_the_deadline() -> None:
+    """A new VM without a health report is starting until the progress deadline, and unknown after it."""
+    web, reports = old_fleet()
+    reports.always = silent(vm(4))
+    web.edit(replicas=4)
+    web.run(15)
+    assert states(web) == {vm(4): "Starting"}
+    web.run(12)
+    assert (states(web), attention(web)) == ({vm(4): "Unknown"}, "")
+
+
+def test_silent_template_is_rolled_back() -> None:
+    """New VMs that never report their health replace no old VM, and their template fails."""
+    web, reports = old_fleet(update=quick())
+    reports.always = lambda found: without_report(found) if found.image_version == NEW else found
+    web.edit(NEW)
+    web.settle("RolledBack")
+    assert set(web.vms) == {vm(1), vm(2), vm(3)}
+
+
+@pytest.mark.parametrize("work", ["rollout", "replace", "restart", "scale-in"])
+def test_unknown_vm_blocks_no_request(work: str) -> None:
+    """What a person has asked for is done with a VM that stays unknown."""
+    web, reports = old_fleet(update=quick(0))
+    reports.always = silent(vm(2))
+    web.missing = 1
+    web.run(15)
+    if work in {"replace", "restart"}:
+        web.ask(vm(2), action=Action.REPLACE if work == "replace" else Action.RESTART)
+    else:
+        web.edit(NEW) if work == "rollout" else web.edit(replicas=2)
+    web.until(lambda: vm(2) in web.names(*DISRUPTIVE), 30)
+
+
+def test_list_without_health() -> None:
+    """If only a read by name shows health, each VM gets it from one, and later passes repeat a limited number of them."""
+    count = health_reads.READS_PER_PASS + 5
+    web, reports = old_fleet(replicas=count)
+    reports.in_lists = without_report
+    reads = []
+    for _ in range(2):
+        reports.named.clear()
+        assert web.one_pass().converged
+        reads.append(len(reports.named))
+        web.skip(1)
+    assert reads == [count, health_reads.READS_PER_PASS]
+    reports.always = lambda found: replace(found, health=Health.UNHEALTHY)
+    web.run(2)
+    assert list(states(web).values()) == ["Unavailable"] * count
+
+
+def test_older_vms_are_judged_without_health() -> None:
+    """VMs that were built before the spec asked for the health extension need no report."""
+    web, _ = old_fleet(template=template(health=None))
+    web.edit(template=template())
+    web.run(40)
+    assert (states(web), web.last.status.ready) == ({}, 3)
+
+
+@pytest.mark.parametrize("fails_the_vm", [False, True])
+def test_foreign_extension_changes_nothing(fails_the_vm: bool) -> None:
+    """A failed extension that the spec does not have is reported, and a rollout over such VMs ends."""
+    failure = Failure("VMExtensionProvisioningError", "onboarding failed")
+
+    def with_foreign(instance: Instance) -> Instance:
+        if instance.provisioning_state is not ProvisioningState.SUCCEEDED:
+            return instance
+        foreign = Extension("MDE.Linux", ProvisioningState.FAILED, failure)
+        instance = replace(instance, extensions=(*instance.extensions, foreign))
+        failed = replace(instance, provisioning_state=ProvisioningState.FAILED, failure=failure)
+        return failed if fails_the_vm else instance
+
+    web, reports = old_fleet(update=quick(0))
+    reports.always = with_foreign
+    assert web.one_pass().converged
+    assert "extension MDE.Linux failed" in web.said
+    web.edit(NEW)
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
+def test_foreign_health_report_is_ignored() -> None:
+    """Without health in the spec, the report of another health extension leads to no repair."""
+    web, reports = old_fleet(template=template(health=None), repair={})
+    foreign = {"health": Health.UNHEALTHY, "extensions": (Extension("Probe"),)}
+    reports.always = lambda found: replace(found, **foreign) if found.name == vm(1) else found
+    web.run(30)
+    assert (web.requests, web.last.converged) == ([], True)
+
+
+def test_voter_without_vote_needs_a_person() -> None:
+    """A healthy voter that the hook no longer admits is not repaired, and the fleet names the hook."""
+    out: set[str] = set()
+    hooks = {"etcd": lambda call: HookResult.FAILED if call.member in out else HookResult.DONE}
+    web, _ = old_fleet(hooks=hooks, quorum={"admit": "etcd"}, repair={})
+    out.add(vm(2))
+    web.run(40)
+    assert web.requests == []
+    assert f"{vm(2)}: it is not admitted: hook etcd failed" in attention(web)
+
+
+def test_scale_in_keeps_the_available_worker() -> None:
+    """The only worker that the metric has is not removed so that two others can stay."""
+    web = WorkerFleet()
+    web.jobs = {vm(2): None, vm(3): None}
+    web.run(30)
+    web.edit(replicas=1)
+    web.run(30)
+    assert (web.sent(*DISRUPTIVE), web.stalled) == ([], "IdleUnknown")
+    assert "metric jobs has no value for it" in web.said
+
+
+def test_broken_metric_fails_no_template() -> None:
+    """While the metric cannot be read, no new worker counts as failed, and the rollout continues afterwards."""
+    web = WorkerFleet(update=quick(0))
+    web.problem = "no connection"
+    web.edit(NEW)
+    web.run(45)
+    assert (web.rollout.state, web.sent("delete"), bool(attention(web))) == ("Rolling", [], True)
+    web.problem = ""
+    web.converge()
+
+
+def test_unregistered_worker_fails_its_template() -> None:
+    """A new worker that the metric never shows ends the rollout, and is kept like the old ones, because it may have a job."""
+    web = WorkerFleet(update=quick(0))
+    web.jobs[vm(4)] = None
+    web.edit(NEW)
+    web.run(60)
+    assert (web.rollout.state, web.sent("delete"), bool(attention(web))) == ("RolledBack", [], True)
+
+
+def test_warm_vm_ends_its_first_boot() -> None:
+    """Without a health extension, a VM with first-boot data runs until the progress deadline before it is deallocated."""
+    web = ScalingFleet(3, template=FIRST_BOOT, autoscale=autoscale())
+    web.edit(autoscale=autoscale(warm={"members": 1}))
+    web.until(lambda: web.sent("deallocate"), 40)
+    assert web.sent("deallocate")[0].minute - web.sent("create")[0].minute >= 20
+
+
+def test_kept_vm_ends_its_first_boot() -> None:
+    """A scale-in that keeps disks waits for the first boot, too."""
+    web = ScalingFleet(3, template=FIRST_BOOT, scaleIn={"how": "Deallocate"}, autoscale=autoscale())
+    web.needs = 2
+    web.until(lambda: web.sent("deallocate"), 40)
+    assert web.minute >= 20
