@@ -290,9 +290,7 @@ def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
     starting = {*plan.creating, *plan.installing, *installed}
     starting.update(plan.warming)
     pools = assign_pools(fleet, observed.managed, observed.observed_at) if starting else {}
-    warm = record.parse_entries(
-        dict(plan.records).get(tags.WARM, tag_values.read(observed, tags.WARM))
-    )
+    warm = record.read_entries(observed, dict(plan.records))
     stopping = {serial for serial, one in warm.items() if one.stage is WarmStage.DEALLOCATING}
     for member in observed.members:
         if member.name not in starting:
@@ -359,7 +357,7 @@ def _orphans(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[OrphanedReso
         step = steps.get(one.id)
         if step is None:
             found.append(one)
-        elif step.marks:
+        elif step.marks and not step.unmarks:
             mark = tags.orphan_tags(fleet.ref, step.instance, observed.observed_at)
             found.append(replace(one, tags={**one.tags, **mark}))
     return tuple(found)

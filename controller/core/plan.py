@@ -22,6 +22,7 @@ from controller.core.context.planning_context import build_context
 from controller.core.cost import planning as cost
 from controller.core.disruption import (
     marking,
+    operations,
     quarantine,
     record_updates,
     replacement,
@@ -41,6 +42,7 @@ from controller.core.lifecycle import (
     pool_changes,
     scale_set,
     serving,
+    tag_copies,
 )
 from controller.core.migration import planning as migration
 from controller.core.placement import subnet_choice
@@ -192,6 +194,10 @@ def _refill_warm_pools(_context: PlanningContext, draft: PlanDraft) -> None:
         warm_pools.finish(draft.warm_pool)
 
 
+def _copy_records(context: PlanningContext, draft: PlanDraft) -> None:
+    tag_copies.update(context, draft, operations.outdated_tags(context, draft))
+
+
 PHASES = (
     # --- The fleet as a whole ---
     PlanPhase("grow a frozen fleet", Mode.FROZEN, frozen.only_grow),
@@ -278,6 +284,8 @@ PHASES = (
     # After drains and warm pools, which decide that some admitted VMs are not deleted in this pass.
     PlanPhase("delete the VMs that the gate has admitted", Mode.ANY, steps.add_deletions),
     # --- What follows from the steps so far ---
+    # After operations, quarantines and warm pools: it copies their records.
+    PlanPhase("tag VMs with their roles and pending operations", Mode.NORMAL, _copy_records),
     # After failed VMs and repairs: it gets what they leave of the limit on deletions that no spec asks for.
     PlanPhase("delete orphaned resources", Mode.NORMAL, orphan_deletion.plan_cleanup),
     # After replacements: it records the VMs that they delete first.

@@ -52,8 +52,8 @@ def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None
     others = [step for step in draft.steps if not isinstance(step, Create)]
     changed = {step.instance for step in others if isinstance(step, _CHANGES)}
     touched = changed | {member.name for member in draft.deleted}
-    if warm := context.observed.warm:
-        touched -= {member.name for member in warm} - {one.name for one in live}
+    if with_role := context.observed.with_role:
+        touched -= {member.name for member in with_role} - {one.name for one in live}
     for_warm_pool = Reason.WARM_POOL
     report = _spread_report(
         context, draft, [one for one in creates if one.reason is not for_warm_pool]

@@ -14,6 +14,7 @@ from json.encoder import encode_basestring_ascii
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create, Delete, Tag
 
 if TYPE_CHECKING:
@@ -26,7 +27,9 @@ if TYPE_CHECKING:
     from providers.base import Extension
 
 _LEFT_OUT = frozenset({"why", "runner_up", "request", "next_vm", "is_temporary"})
-_OPTIONAL = frozenset({"version", "image_version", "slot", "attached", "subnet", "substitute_for"})
+_OPTIONAL = frozenset(
+    {"unmarks", "version", "image_version", "slot", "attached", "subnet", "substitute_for"}
+)
 """Fields that version 0.1.0 did not have. If they are empty, its saved plans keep their hash."""
 
 _json = json.JSONEncoder(sort_keys=True, separators=(",", ":"), check_circular=False).encode
@@ -37,6 +40,8 @@ def plan_hash(
 ) -> str:
     """The hash of ``steps`` and of the facts they depend on: ``sha256:`` and 64 hex digits."""
     observed = context.observed
+    # Like the records of the scale set, their copies do not count, so that plans of earlier versions keep their hash.
+    changes = [step for step in steps if step.reason is not Reason.RECORD_COPIED]
     facts: dict[str, object] = {
         "set": context.fleet.ref.id.lower(),
         "spec": context.fleet.spec_digest,
@@ -54,7 +59,7 @@ def plan_hash(
     # One JSON object with sorted keys. Its two long lists are joined from texts that most entries share.
     before = _json({key: value for key, value in facts.items() if key < "members"})[:-1]
     after = _json({key: value for key, value in facts.items() if key > "members"})[1:-1]
-    members, listed = ",".join(_member_texts(context)), ",".join(_texts(steps))
+    members, listed = ",".join(_member_texts(context)), ",".join(_texts(changes))
     text = f'{before},"members":[{members}],{after},"steps":[{listed}]}}'
     return "sha256:" + hashlib.sha256(text.encode()).hexdigest()
 

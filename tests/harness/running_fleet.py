@@ -62,6 +62,8 @@ SIZES = ["Standard_D2s_v5"]
 DISRUPTIVE = frozenset({"delete", "drain", "installPatches", *operations.PowerOperation}) - {
     "start"
 }
+_COPIES = frozenset({tags.ROLE, tags.NEEDS})
+"""Tags of VMs that repeat records of the scale set. Like the writes of these, they are not among the ``requests``."""
 _KINDS = {
     operations.SingleDelete: "delete",
     operations.TagChange: "tag",
@@ -161,6 +163,8 @@ def _kinds(change: Change) -> Iterator[tuple[str, str]]:
     for name in change.names if change.call is not Call.SWEEP else ():
         if isinstance(request, TrafficChange):
             yield name, "drain" if name in request.stop else "restore"
+        elif isinstance(request, operations.TagChange) and request.tags.keys() <= _COPIES:
+            continue
         elif change.call is Call.OPERATE:
             yield name, _KINDS.get(type(request), str(request))
         else:

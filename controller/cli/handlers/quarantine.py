@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -15,18 +16,22 @@ from controller.core.disruption import disruption_records, power
 from controller.core.disruption.quarantine_record import (
     MAX_VMS,
     Entry,
-    format_entries,
     read_entries,
+    tag_value,
 )
 from controller.core.gate import commands
-from controller.core.model import tag_values
+from controller.core.lifecycle import tag_copies
+from controller.core.model import roles, tag_values
 from controller.core.model.reasons import Reason
-from controller.core.model.tags import QUARANTINE
+from controller.core.model.steps import Tag
+from controller.core.model.tags import QUARANTINE, ROLE
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.formats.views.phrases import moment
 from controller.spec.choices import Action
+from providers import operations
 from providers.base import PowerState
+from providers.errors import ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,7 +66,15 @@ def quarantine(request: QuarantineRequest) -> int:
     why = request.recording.sentence(f"{what} {name}{' with --force' * request.force}")
     change = TagChange(lambda context: new_tags(request, context), why, by_name=not request.cancel)
     with open_access(request, "quarantine") as access:
-        context = context_of(fleet, access.composition.run(access.change_tags(fleet, change)))
+        report = access.composition.run(access.change_tags(fleet, change))
+        context = context_of(fleet, report)
+        if not request.dry_run and (step := _role_step(request, context, why)):
+            provider = access.provider_for(fleet, report, step)
+            # The scale set has the request, so the next pass writes the tag or says why it cannot.
+            with suppress(ProviderError):
+                access.composition.run(
+                    provider.operate(fleet.ref, step.instance, operations.TagChange(step.tags))
+                )
     member, result = _member(request, context), "withdrawn" if request.cancel else "recorded"
     result = f"would be {result}" if request.dry_run else result
     until = None if request.cancel else request.until(context.now).isoformat()
@@ -77,6 +90,15 @@ def quarantine(request: QuarantineRequest) -> int:
 def new_tags(request: QuarantineRequest, context: PlanningContext) -> dict[str, str]:
     """Return the tags that the command writes. Raises ``CommandError``."""
     return _cancelled(request, context) if request.cancel else _requested(request, context)
+
+
+def _role_step(request: QuarantineRequest, context: PlanningContext, why: str) -> Tag | None:
+    """Return the change of the VM's own tag: the scale set may lose its tags before the next pass."""
+    name = _member(request, context).name
+    for member, role in roles.outdated_tags(context.observed, new_tags(request, context)):
+        if member.name == name and not tag_copies.obstacle(context, member, {ROLE: role}):
+            return Tag(name, {ROLE: role}, Reason.ASKED, why)
+    return None
 
 
 def _check_fleet(fleet: Fleet) -> None:
@@ -100,7 +122,7 @@ def _requested(request: QuarantineRequest, context: PlanningContext) -> dict[str
     key, until = disruption_records.key_of(member), request.until(context.now)
     if member in context.observed.quarantined:
         entries[key] = replace(entries[key], until=until, has_failed=False)
-        return {QUARANTINE: format_entries(entries.values())}
+        return {QUARANTINE: tag_value(context.observed, entries.values())}
     _check_member(request, context, member)
     entries[key] = Entry(key, until, is_draining=True)
     if len(entries) > MAX_VMS:
@@ -111,7 +133,7 @@ def _requested(request: QuarantineRequest, context: PlanningContext) -> dict[str
     drained = power.records_before_request(context, member, Action.DRAIN)
     return {
         **instance_checks.records_value(context, drained),
-        QUARANTINE: format_entries(entries.values()),
+        QUARANTINE: tag_value(context.observed, entries.values()),
     }
 
 
@@ -151,7 +173,7 @@ def _cancelled(request: QuarantineRequest, context: PlanningContext) -> dict[str
     wanted = (*others, disruption_records.DisruptionRecord(key, Reason.DRAIN_ENDED, restoring=True))
     return {
         **instance_checks.records_value(context, wanted),
-        QUARANTINE: format_entries(entries.values()),
+        QUARANTINE: tag_value(context.observed, entries.values()),
     }
 
 

@@ -18,7 +18,7 @@ from controller.core.migration import share
 from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, classify
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
 
@@ -101,7 +101,7 @@ def read_counts(fleet: Fleet, observed: Observed) -> dict[str, PoolCount]:
 
 def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     members, now = _active(fleet, observed), observed.observed_at
-    stored = _entries(fleet, members, text, now)
+    stored = _entries(fleet, observed, members, text)
     existing = _count(fleet, observed, members, stored)
     if created_at := _newer_than_tags(observed):
         for pool in (one for one in fleet.pools if one.autoscale and one.name in stored):
@@ -145,7 +145,7 @@ def tag_value(fleet: Fleet, observed: Observed, counts: Mapping[str, PoolCount])
     """
     entries = {key_of_pool(name): one for name, one in counts.items()}
     if text := stored_text(observed):
-        names = {one.pool or "" for one in observed.owned} - {pool.name for pool in fleet.pools}
+        names = {one.pool or "" for one in observed.managed} - {pool.name for pool in fleet.pools}
         removed = set(map(key_of_pool, names))
         entries |= {key: one for key, one in parse_counts(text).items() if key in removed}
     return formatted(fleet, observed, entries) if entries else ""
@@ -166,7 +166,7 @@ def free_tags(fleet: Fleet, observed: Observed) -> int:
 def count_members(fleet: Fleet, observed: Observed) -> Counter[str]:
     """Count the VMs of each pool, without failed ones, warm ones and those that exist beside one that they replace."""
     members = _active(fleet, observed)
-    stored = _entries(fleet, members, stored_text(observed), observed.observed_at)
+    stored = _entries(fleet, observed, members, stored_text(observed))
     return _count(fleet, observed, members, stored)
 
 
@@ -179,16 +179,17 @@ def _active(fleet: Fleet, observed: Observed) -> list[Member]:
 
 
 def _entries(
-    fleet: Fleet, members: Sequence[Member], text: str, now: datetime
+    fleet: Fleet, observed: Observed, members: Sequence[Member], text: str
 ) -> dict[str, PoolCount]:
     """Return the stored entries by pool name. A new pool that gets the VMs of exactly one removed pool gets its entry, too."""
     stored, names = parse_counts(text), {pool.name for pool in fleet.pools}
     found = {name: stored[key_of_pool(name)] for name in names if key_of_pool(name) in stored}
-    tagged = {one.pool or "" for one in members}
-    if tagged <= names:
+    everyone = (*members, *observed.with_role)
+    if {one.pool or "" for one in everyone} <= names:
         return found
-    pools = _assigned(fleet, members, found, now)
-    moves = {(one.pool or "", pools[one.name].name) for one in members if one.name in pools}
+    pools = _assigned(fleet, members, found, observed.observed_at)
+    pools |= assign_with_role(fleet, observed, pools)
+    moves = {(one.pool or "", pools[one.name].name) for one in everyone if one.name in pools}
     sources, targets = (Counter(move[side] for move in moves) for side in (0, 1))
     for old, new in moves:
         if sources[old] == targets[new] == 1 and (entry := stored.get(key_of_pool(old))):

@@ -117,9 +117,9 @@ def _changes(
     }
     by_member = {name: pools[pool.name] for name, pool in context.pools.items()}
     by_member |= {
-        one.name: pools[one.pool or ""]
+        one.name: pools[pool.name]
         for one in context.observed.warm
-        if (one.pool or "") in pools
+        if (pool := context.pool_of(one))
     }
     existing = [
         one for one in (*context.by_phase.active, *context.observed.warm) if one.name in by_member

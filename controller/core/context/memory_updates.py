@@ -11,6 +11,7 @@ from controller.core.disruption.disruption_records import is_busy, records_by_na
 from controller.core.model import young_spot
 from controller.core.model.availability import Phase, classify
 from controller.core.model.hooks import HookPhase
+from controller.core.model.observed import FailedRequest
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.hooks import HookCall
-    from controller.core.model.observed import FailedRequest, Memory, Observed
+    from controller.core.model.observed import Memory, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
 
@@ -101,6 +102,18 @@ def failure_of(memory: Memory, subject: str, action: Action) -> FailedRequest | 
         one for one in memory.failed_requests if (one.subject, one.action) == (subject, action)
     )
     return next(found, None)
+
+
+def after_refused_tags(memory: Memory, name: str, now: datetime) -> Memory:
+    """Remember that Azure has refused to change the tags of a VM, without forgetting its other requests."""
+    subject, until = f"{name}/tags", now + RETRY_AFTER_REFUSAL
+    refusal = FailedRequest(subject, Action.UPDATE, now, until, is_refusal=True)
+    return after_request(memory, subject, refusal)
+
+
+def refusal_of_tags(memory: Memory, name: str) -> FailedRequest | None:
+    """Return the latest refusal to change the tags of a VM."""
+    return failure_of(memory, f"{name}/tags", Action.UPDATE)
 
 
 def tags_digest(fleet: Fleet) -> str:

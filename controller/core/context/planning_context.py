@@ -21,7 +21,7 @@ from controller.core.model.availability import (
     classify,
     is_surely_off,
 )
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.spread import Cell, Layout
@@ -228,6 +228,13 @@ class PlanningContext:
         counted = (one for one in members if self.counts(one) and one.name not in self.lost)
         present = Counter(self.pools[one.name].name for one in counted)
         return present - Counter({pool.name: pool.count for pool in self.fleet.pools})
+
+    def pool_of(self, member: Member) -> Pool | None:
+        """Return the pool of any VM, also of a warm, kept or quarantined one; None if the spec no longer has it."""
+        return self.pools.get(member.name) or self.cached(
+            assign_with_role,
+            lambda facts: assign_with_role(facts.fleet, facts.observed, facts.pools),
+        ).get(member.name)
 
     def members_of(self, pool: Pool, members: Iterable[Member]) -> tuple[Member, ...]:
         """Return the VMs that belong to a pool."""

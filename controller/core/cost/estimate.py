@@ -8,7 +8,6 @@ from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
-from controller.core.model import tag_values
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.pools import assign_pools
@@ -16,7 +15,6 @@ from controller.core.model.prices import Cost, PlanCost, PricedVm
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create, Delete, Operate
-from controller.core.model.tags import WARM
 from controller.core.placement import spot_mix
 from controller.core.warm_pool import record
 from controller.core.warm_pool.record import WarmStage
@@ -135,7 +133,7 @@ def _warm_after(fleet: Fleet, observed: Observed, plan: Plan) -> dict[str, Price
     if not (is_wanted or fleet.scale_in.deallocates):
         return {}
     pools, known = {pool.name: pool for pool in fleet.pools}, _managed(fleet, observed)
-    listed = record.parse_entries(dict(plan.records).get(WARM, tag_values.read(observed, WARM)))
+    listed = record.read_entries(observed, dict(plan.records))
     staying = {serial for serial, one in listed.items() if one.stage is not WarmStage.STARTING}
     warm = {one.name for one in observed.warm if serial_of(one.name) in staying}
     for step in (*plan.steps, *plan.later):

@@ -16,6 +16,7 @@ from datetime import timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.model import tag_values
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.serials import serial_of
@@ -217,9 +218,9 @@ def format_records(records: Iterable[DisruptionRecord]) -> str:
 
 
 def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
-    """Return the records on the scale set."""
+    """Return the records on the scale set. If it has lost that of a requested quarantine, the drain begins again."""
     now = observed.observed_at
-    return tuple(
+    stored = tuple(
         replace(
             record,
             drained_at=tag_values.not_later(record.drained_at, now),
@@ -227,6 +228,9 @@ def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
         )
         for record in parse_records(tag_values.read(observed, LEAVING))
     )
+    lost = (key for key in lost_requests(observed) if all(key != record.key for record in stored))
+    drains = (DisruptionRecord(key, Reason.ASKED, action=Action.DRAIN) for key in lost)
+    return (*stored, *(record.draining(now) for record in drains))
 
 
 def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:
@@ -235,12 +239,13 @@ def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:
     If the scale set has lost its tags, each VM without traffic gets a record that undoes its drain.
     """
     records = read_records(observed)
-    if not records and observed.serials is None and (lost := without_traffic(observed)):
-        return {
-            one.name: DisruptionRecord(key_of(one), Reason.DRAIN_ENDED, restoring=True)
-            for one in observed.owned
-            if one.name in lost
-        }
+    if observed.serials is None and not tag_values.read(observed, LEAVING):
+        lost = without_traffic(observed)
+        keys = {key_of(member) for member in observed.owned if member.name in lost}
+        keys -= {record.key for record in records}
+        records += tuple(
+            DisruptionRecord(key, Reason.DRAIN_ENDED, restoring=True) for key in sorted(keys)
+        )
     names = {key_of(one): one.name for one in observed.owned} if records else {}
     return {
         names[record.key]: record for record in records if record.reason and record.key in names

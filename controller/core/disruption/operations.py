@@ -1,6 +1,6 @@
 """``spec.operations``: actions that are taken once on each VM, in the order of the spec and of the serial numbers.
 
-A VM that is protected, off or busy with something else is passed over, and gets the operation later.
+A VM that is protected, off, warm, in quarantine or busy with something else is passed over, and gets the operation later.
 """
 
 from __future__ import annotations
@@ -13,19 +13,25 @@ from controller.core.disruption.budget import fleet_budget
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.operations_record import (
     Reach,
-    format_operations,
+    from_tags,
     key_of_operation,
+    needs_of,
     read_operations,
+    tag_value,
 )
+from controller.core.lifecycle import tag_copies
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
+from controller.core.model.steps import Operate
+from controller.core.model.tags import NEEDS
 from controller.core.protection import disruption_blockers
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
+    from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
@@ -54,7 +60,9 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
     yield from filter(
         None, (_in_progress(context, one, record) for one, record in requested.values())
     )
-    remaining_budget, passed, hindered = fleet_budget(context.fleet).total, 0, 0
+    untagged = _untagged_outside_service(context)
+    remaining_budget, passed = fleet_budget(context.fleet).total, len(untagged)
+    hindered = sum(bool(tag_copies.obstacle(context, vm, {NEEDS: ""})) for vm in untagged)
     for member, operation in _next_operations(context):
         if member.name in requested:
             continue
@@ -74,6 +82,19 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         hindered += obstacle is not None
         passed += 1
         yield found
+
+
+def _untagged_outside_service(context: PlanningContext) -> list[Member]:
+    """Return the warm and other VMs that will be passed over, and that the scale set must list until their own tags say so."""
+    found = {
+        member.name: member
+        for operation in context.fleet.operations
+        for member in _remaining(context, operation)
+        if key_of_operation(operation) not in needs_of(member)
+    }
+    for member in context.by_phase.active if found else ():
+        found.pop(member.name, None)
+    return list(found.values())
 
 
 def _candidate(member: Member, action: Action, name: str) -> Candidate:
@@ -138,9 +159,10 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
 def _reach(context: PlanningContext) -> Mapping[str, Reach]:
     """Return how far each operation of the spec is, by its key."""
     recorded = read_operations(context.observed)
-    # A scale set that is new, or has lost its tags, has no VM that certainly needs an operation.
-    new = Reach(0, context.open_serials.serials.next - 1 if context.observed.serials else 0)
-    found = {key: recorded.get(key, new) for key in map(key_of_operation, context.fleet.operations)}
+    found = {
+        key: recorded.get(key) or _unrecorded(context, key)
+        for key in map(key_of_operation, context.fleet.operations)
+    }
     for member, record in begun(context, Reason.OPERATION):
         if record.acted_at is None and context.disruption_records[member.name].acted_at is not None:
             serial = serial_of(member.name) or 0
@@ -150,47 +172,95 @@ def _reach(context: PlanningContext) -> Mapping[str, Reach]:
     return found
 
 
-def _remaining(context: PlanningContext, operation: FleetOperation) -> list[Member]:
-    reach = _reach(context)[key_of_operation(operation)]
-    is_maintenance = operation.action is Action.PERFORM_MAINTENANCE
-    found = (
-        one
-        for one in (() if reach.is_complete else context.by_phase.active)
-        if reach.is_needed(serial_of(one.name) or 0)
-        and _includes(operation, one)
-        and (not is_maintenance or maintenance.is_offered(context, one))
+def _unrecorded(context: PlanningContext, key: str) -> Reach:
+    """A new operation includes all present VMs. If the scale set has lost its tags, only the VMs know which of them need it."""
+    if context.observed.serials is None:
+        return from_tags(context.observed, key)
+    return Reach(0, context.open_serials.serials.next - 1)
+
+
+def _remaining(context: PlanningContext, operation: FleetOperation) -> Sequence[Member]:
+    """Return all VMs that still need an operation, whatever their role or power state, by serial number."""
+    key, is_maintenance = (
+        key_of_operation(operation),
+        operation.action is Action.PERFORM_MAINTENANCE,
     )
-    return sorted(found, key=lambda one: serial_of(one.name) or 0)
+
+    def find(facts: PlanningContext) -> Sequence[Member]:
+        reach = _reach(facts)[key]
+        found = (
+            member
+            for member in (() if reach.is_complete else facts.observed.managed)
+            if reach.is_needed(_serial(member))
+            and _includes(operation, member)
+            and classify(member.instance, facts.now) is not Phase.DELETING
+            and (not is_maintenance or maintenance.is_offered(facts, member))
+        )
+        return sorted(found, key=_serial)
+
+    return context.cached((_remaining, key), find)
+
+
+def _serial(member: Member) -> int:
+    return serial_of(member.name) or 0
 
 
 @once_per_context
 def _next_operations(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
-    """Return each VM that needs an operation with the first that it needs, in the order in which they get it."""
+    """Return each VM in service that needs an operation with the first that it needs, in the order in which they get it."""
     found: dict[str, tuple[Member, FleetOperation]] = {}
     for operation in context.fleet.operations:
         for member in _remaining(context, operation):
             found.setdefault(member.name, (member, operation))
-    return list(found.values())
+    active = {member.name for member in context.by_phase.active} if found else set()
+    return [pair for name, pair in found.items() if name in active]
 
 
-def new_tag_value(context: PlanningContext, requested: Collection[str]) -> str:
-    """Return the value of ``evenkeel-operation`` after the plan has requested the next operation of these VMs."""
+def _requested(context: PlanningContext, draft: PlanDraft, operation: FleetOperation) -> set[int]:
+    """Return the serial numbers of the VMs for which the plan requests an operation."""
+    names = {
+        step.instance
+        for step in draft.steps
+        if type(step) is Operate and step.reason is Reason.OPERATION
+    }
+    return {
+        _serial(member)
+        for member, its in _next_operations(context)
+        if its is operation and member.name in names
+    }
+
+
+def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
+    """Return the value of ``evenkeel-operation`` after the requests of the plan."""
     entries = dict(_reach(context))
     for operation in context.fleet.operations:
-        key = key_of_operation(operation)
-        remaining = {serial_of(one.name) or 0 for one in _remaining(context, operation)}
-        done = {
-            serial_of(one.name) or 0
-            for one, its in _next_operations(context)
-            if its is operation and one.name in requested
-        }
+        key, remaining = key_of_operation(operation), _remaining(context, operation)
         # VMs that are missing may only be missing in the list.
-        if done:
-            entries[key] = entries[key].after(done, remaining)
+        if done := _requested(context, draft, operation):
+            entries[key] = entries[key].after(done, [*map(_serial, remaining)])
         elif not remaining and len(context.by_phase.active) >= context.fleet.count:
             entries[key] = Reach()
     # Other operations stay on record, so that undoing an edit neither repeats nor ends them.
     others = {
         key: one for key, one in read_operations(context.observed).items() if key not in entries
     }
-    return format_operations(entries | others)
+    return tag_value(context.observed, entries | others)
+
+
+def outdated_tags(
+    context: PlanningContext, draft: PlanDraft
+) -> Iterator[tuple[Member, str | None]]:
+    """Yield the VMs whose tag ``evenkeel-needs`` is wrong after the requests of the plan, with its new value."""
+    needs: dict[str, set[str]] = {}
+    for operation in context.fleet.operations:
+        done = _requested(context, draft, operation)
+        for member in _remaining(context, operation):
+            if _serial(member) not in done:
+                needs.setdefault(member.name, set()).add(key_of_operation(operation))
+    removed = read_operations(context.observed).keys() - _reach(context).keys()
+    for member in context.observed.managed:
+        if member.name in needs or NEEDS in member.instance.tags:
+            present = set(needs_of(member))
+            wanted = needs.get(member.name, set()) | (present & removed)
+            if wanted != present and classify(member.instance, context.now) is not Phase.DELETING:
+                yield member, " ".join(sorted(wanted)) or None

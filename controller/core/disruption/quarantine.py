@@ -10,16 +10,10 @@ from datetime import UTC, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of
-from controller.core.disruption.quarantine_record import (
-    MAX_VMS,
-    Entry,
-    format_entries,
-    parse_entries,
-    read_entries,
-)
+from controller.core.disruption.quarantine_record import MAX_VMS, Entry, read_entries, tag_value
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.model import tag_values
+from controller.core.model import roles, tag_values
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import QUARANTINE
@@ -35,18 +29,13 @@ _LIST_LAG = timedelta(minutes=10)
 _LATE_START = timedelta(hours=1)
 
 
-def _entries(context: PlanningContext, draft: PlanDraft) -> dict[str, Entry]:
-    text = draft.records.get(QUARANTINE)
-    return read_entries(context.observed) if text is None else parse_entries(text)
-
-
 def keep_failed(context: PlanningContext, draft: PlanDraft, member: Member) -> bool:
     """Put a failed and drained VM into quarantine instead of deleting it, and return whether that was done.
 
     If too many are kept then, the time of the earliest ends.
     """
     wanted = context.fleet.repair.keep_failed if context.fleet.repair else None
-    entries = _entries(context, draft)
+    entries = read_entries(context.observed, draft.records)
     is_running = member.instance.power_state is PowerState.RUNNING
     # A VM that is off was not drained, and would serve if somebody started it.
     if wanted is None or member.adopted or not is_running or len(entries) >= MAX_VMS:
@@ -56,14 +45,13 @@ def keep_failed(context: PlanningContext, draft: PlanDraft, member: Member) -> b
     kept = [one for one in entries.values() if one.has_failed and one.until > context.now]
     for one in kept[: -wanted.members]:
         entries[one.key] = replace(one, until=context.now)
-    draft.records[QUARANTINE] = format_entries(entries.values())
+    draft.records[QUARANTINE] = tag_value(context.observed, entries.values())
     return True
 
 
 def is_in_use(context: PlanningContext) -> bool:
-    """Whether the scale set has a record of VMs in quarantine."""
-    scale_set = context.observed.scale_set
-    return scale_set is not None and QUARANTINE in scale_set.tags
+    """Whether the scale set or a VM has a record of a quarantine."""
+    return bool(roles.read_list(context.observed, QUARANTINE))
 
 
 def advance(context: PlanningContext, draft: PlanDraft) -> None:
@@ -74,7 +62,7 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
     inside = {one.name for one in observed.quarantined}
     kept: list[Entry] = []
     due: list[Member] = []
-    for entry in _entries(context, draft).values():
+    for entry in read_entries(observed, draft.records).values():
         member = members.get(entry.key)
         if member is None:
             # A list may lack a VM for a moment, and it must not come back as a member.
@@ -97,7 +85,7 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
         (Proposal(vm, Kind.CLEAN_UP, Reason.QUARANTINE, "its quarantine has ended") for vm in due),
         optional=True,
     )
-    text = format_entries(kept)
+    text = tag_value(observed, kept)
     draft.records.pop(QUARANTINE, None)
     if text != tag_values.read(observed, QUARANTINE):
         draft.records[QUARANTINE] = text

@@ -6,23 +6,20 @@ member. ``f`` is a VM that ``repair.keepFailed`` has kept.
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.model import tag_values
-from controller.core.model.tags import QUARANTINE
+from controller.core.model import roles, tag_values
+from controller.core.model.tags import QUARANTINE, QUARANTINE_ENTRY
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
     from datetime import datetime
 
     from controller.core.model.observed import Observed
 
 MAX_VMS = 15
 """As many as always fit into one tag."""
-
-_ENTRY = re.compile(rf"([1-9][0-9]{{0,7}})([?@])({tag_values.TIME})(f?)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,16 +42,28 @@ def parse_entries(value: str) -> dict[str, Entry]:
     """Parse ``evenkeel-quarantine``, by serial number. Invalid entries are left out."""
     return {
         one[1]: Entry(one[1], until, one[2] == "?", bool(one[4]))
-        for one in map(_ENTRY.fullmatch, value.split())
+        for one in map(QUARANTINE_ENTRY.fullmatch, value.split())
         if one and (until := tag_values.parse_time(one[3]))
     }
 
 
-def read_entries(observed: Observed) -> dict[str, Entry]:
-    """Return the entries on the scale set, by serial number."""
-    return parse_entries(tag_values.read(observed, QUARANTINE))
+def read_entries(observed: Observed, written: Mapping[str, str] | None = None) -> dict[str, Entry]:
+    """Return the entries in force, by serial number. ``written`` are the records of a plan."""
+    return parse_entries(roles.read_list(observed, QUARANTINE, written))
 
 
 def format_entries(entries: Iterable[Entry]) -> str:
-    """Return the value of ``evenkeel-quarantine``; empty without entries."""
-    return " ".join(one.text for one in entries)
+    """Return the entries as in ``evenkeel-quarantine``; empty without any."""
+    return " ".join(entry.text for entry in entries)
+
+
+def tag_value(observed: Observed, entries: Iterable[Entry]) -> str:
+    """Return the value of ``evenkeel-quarantine`` with which exactly these entries are in force."""
+    return roles.list_value(observed, QUARANTINE, format_entries(entries))
+
+
+def lost_requests(observed: Observed) -> list[str]:
+    """Return the serial numbers of the VMs that are to be drained for a quarantine which only their own tags record."""
+    stored = parse_entries(tag_values.read(observed, QUARANTINE))
+    entries = read_entries(observed).values()
+    return [entry.key for entry in entries if entry.is_draining and entry.key not in stored]

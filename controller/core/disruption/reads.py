@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
+from controller.core.model import roles
 from controller.core.model.serials import member_name
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout import versions
@@ -52,7 +53,10 @@ def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str
     tagged = [
         one.name for one in observed.owned if one.name in recent and differing_tags(fleet, one)
     ]
-    return (*changing, *unlisted, *tagged, *warm_pool.names_to_read(fleet, observed))
+    # An old role in the list would be taken for the truth as soon as the scale set no longer contradicts it.
+    copied = [member.name for member, _ in roles.outdated_tags(observed)]
+    copied += (member_name(fleet.vm_prefix, serial) for serial in roles.ended_serials(observed))
+    return (*changing, *unlisted, *tagged, *copied, *warm_pool.names_to_read(fleet, observed))
 
 
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:

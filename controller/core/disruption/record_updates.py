@@ -17,7 +17,6 @@ from controller.core.disruption.outcome import Outcomes
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
-from controller.core.model.steps import Operate
 from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
 
@@ -87,14 +86,9 @@ def _write_tags(outcomes: Outcomes, newly_marked: Iterable[Candidate]) -> None:
     records = _all_records(outcomes)
     text = format_records(records)
     draft.disruption_tag = None if text == tag_values.read(context.observed, tags.LEAVING) else text
-    requested = {
-        step.instance
-        for step in draft.steps
-        if type(step) is Operate and step.reason is Reason.OPERATION
-    }
     scheduled = sum(candidate.is_scheduled for candidate in newly_marked)
     other_tags = {
-        tags.OPERATIONS: operations.new_tag_value(context, requested),
+        tags.OPERATIONS: operations.new_tag_value(context, draft),
         tags.DISRUPTIONS: times.new_tag_value(context, scheduled, records),
     }
     draft.records |= {

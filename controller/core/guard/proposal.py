@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.guard import quarantine as guard_quarantine
 from controller.core.guard import warm_pool
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Reason
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -32,7 +33,9 @@ class Proposal:
     def without_quarantine(self) -> Proposal:
         """The proposal without the VMs in quarantine and their deletions."""
         observed, plan = guard_quarantine.for_members(self.fleet, self.observed, self.plan)
-        return replace(self, observed=observed, plan=plan)
+        # Other rules take a tag step for an adoption or a change of pool.
+        steps = tuple(step for step in plan.steps if step.reason is not Reason.RECORD_COPIED)
+        return replace(self, observed=observed, plan=replace(plan, steps=steps))
 
     @cached_property
     def for_members(self) -> Proposal:

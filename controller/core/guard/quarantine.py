@@ -1,4 +1,4 @@
-"""The guard's rules about VMs in quarantine. It reads their tag on its own, and hides them from the rules for members."""
+"""The guard's rules about VMs in quarantine. It parses their list on its own, and hides them from the rules for members."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
+from controller.core.model.roles import read_list
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -59,7 +60,7 @@ def check_scale_in(proposal: Proposal) -> Iterator[str]:
 
 def _ends(observed: Observed, signs: str = "@") -> dict[str, int]:
     """Return when the quarantine of each VM ends, in minutes since 1970. With the sign ``?``, it has not begun."""
-    text = observed.scale_set.tags.get("evenkeel-quarantine", "") if observed.scale_set else ""
+    text = read_list(observed, "evenkeel-quarantine")
     entries = filter(None, map(_ENTRY.fullmatch, text.split()))
     ends = {one[1]: int(one[3], 36) for one in entries if one[2] in signs}
     return {

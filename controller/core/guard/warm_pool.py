@@ -1,4 +1,4 @@
-"""The guard's rules about warm pools. It reads their tag on its own, and hides their VMs from the rules for members."""
+"""The guard's rules about warm pools. It parses their list on its own, and hides their VMs from the rules for members."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.guard.disruption import read_records
 from controller.core.model.reasons import Reason
+from controller.core.model.roles import read_list
 from controller.core.model.steps import Create, Delete, Operate, Victim
 from controller.spec.values import Action, Process
 from providers.base import PowerState, ProvisioningState
@@ -116,6 +118,7 @@ def _numbers(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
     requests = {
         step.instance: step.action for step in plan.operations if step.reason is Reason.WARM_POOL
     }
+    marked = set(read_records(observed))
     for pool in fleet.pools:
         members = [member for member in remaining if (member.pool or "") == pool.name]
         warm = created[pool.name] + sum(_stays_warm(member, after) for member in members)
@@ -123,7 +126,10 @@ def _numbers(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
         if created[pool.name] and warm > wanted_warm:
             yield f"the warm pool would have {warm} VMs, which is more than the spec wants"
         started = {member.name for member in members if requests.get(member.name) is Action.START}
-        active = sum(member.name in started or _is_active(member, before) for member in members)
+        # A VM that is being replaced shares its place with its successor.
+        succeeded = {member.instance.tags.get("evenkeel-replaces") for member in members} & marked
+        staying = (member for member in members if member.name not in succeeded)
+        active = sum(member.name in started or _is_active(member, before) for member in staying)
         if started and active > pool.count:
             yield f"{active} VMs would run after warm ones are started; {pool.count} are desired"
     limit = 600 if fleet.managed_image else 1000
@@ -150,11 +156,9 @@ def _is_active(member: Member, before: Mapping[str, str]) -> bool:
 
 def _entries(observed: Observed, plan: Plan) -> tuple[dict[str, str], dict[str, str]]:
     """Return what follows each serial number in ``evenkeel-warm``, before and after the plan."""
-    found = observed.scale_set.tags if observed.scale_set else {}
-    stored = " ".join(text for name, text in found.items() if name.startswith(_TAG))
     before, after = (
         {one[1].lstrip("0"): one[2] for one in map(_ENTRY.fullmatch, text.split()) if one}
-        for text in (stored, dict(plan.records).get(_TAG, stored))
+        for text in (read_list(observed, _TAG), read_list(observed, _TAG, dict(plan.records)))
     )
     return before, after
 

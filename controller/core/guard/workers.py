@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.guard import disruption
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Reason
+from controller.core.model.roles import read_list
 from controller.core.model.spot_notices import NoticeType
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -41,8 +42,7 @@ def deleted_disks(proposal: Proposal) -> Iterator[str]:
     fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     if not plan.deletes:
         return
-    found = observed.scale_set.tags if observed.scale_set else {}
-    listed = " ".join(text for name, text in found.items() if name.startswith("evenkeel-warm"))
+    listed = read_list(observed, "evenkeel-warm")
     kept, named = set(_KEPT.findall(listed)), {name.lower() for name in fleet.scale_in.remove}
     names = _removed(plan, Reason.SCALE_IN) if fleet.scale_in.deallocates else set()
     warm = _removed(plan, Reason.WARM_POOL)

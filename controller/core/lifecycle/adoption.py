@@ -6,7 +6,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphans import all_members_present
 from controller.core.context.planning_context import once_per_context
+from controller.core.model import roles
 from controller.core.model.reasons import Reason
+from controller.core.model.serials import member_name, serial_of
 from controller.core.model.snapshots import is_copy
 from controller.core.model.steps import Tag
 from controller.core.model.tags import FLEET, SERIAL, SURPLUS, adoption_tags
@@ -79,11 +81,19 @@ def surplus(context: PlanningContext) -> int:
     return total
 
 
+def is_created_with_role(context: PlanningContext, member: Member) -> bool:
+    """Whether the scale set lists a VM as warm, kept or in quarantine, which shows that the fleet has created it."""
+    own_name = member_name(context.fleet.vm_prefix, serial_of(member.name) or 0)
+    return member.name.lower() == own_name.lower() and roles.is_listed(context.observed, member)
+
+
 def _tags(
     context: PlanningContext, member: Member, too_many: Counter[str]
 ) -> dict[str, str | None]:
     """The tags of an adopted VM. One that this fleet created, and whose scale set was moved, is a member as before."""
     fleet, pool, own = context.fleet, context.pools[member.name], member.instance.tags
+    if is_created_with_role(context, member):
+        return adoption_tags(fleet, pool, None) | {SERIAL: str(serial_of(member.name))}
     is_of_fleet = own.get(FLEET, fleet.name) == fleet.name
     was_created = SERIAL in own and is_of_fleet and not is_copy(member.instance)
     found = adoption_tags(fleet, pool, None if was_created else member.name)

@@ -16,7 +16,7 @@ from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
-from controller.core.model.tags import POOL
+from controller.core.model.tags import FORMER_POOL, POOL, TAG_LIMIT
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.locks import read_only_lock
 
@@ -34,18 +34,24 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM that stays and whose tag does not name its pool."""
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
     steps: list[Tag] = []
-    for member in (*context.by_phase.active, *context.by_phase.failed):
-        pool = context.pools[member.name].name
-        if (member.pool or "") == pool or member.name in deleted:
+    with_role = context.observed.with_role
+    followed = {member.pool for member in with_role if member.pool}
+    for member in (*context.by_phase.active, *context.by_phase.failed, *with_role):
+        pool = context.pool_of(member)
+        if pool is None or (member.pool or "") == pool.name or member.name in deleted:
             continue
-        lock = read_only_lock(context.fleet.ref.instance_id(member.name), context.observed.locks)
-        if lock is None:
-            why = (
-                f"it counts towards pool {pool} from now on"
-                if pool
-                else "the fleet has no pools any more"
-            )
-            steps.append(Tag(member.name, {POOL: pool or None}, Reason.POOL_CHANGED, why))
+        if read_only_lock(context.fleet.ref.instance_id(member.name), context.observed.locks):
+            continue
+        why = (
+            f"it counts towards pool {pool.name} from now on"
+            if pool.name
+            else "the fleet has no pools any more"
+        )
+        tags = {POOL: pool.name or None}
+        # VMs with a role that get their tag in a later pass must still find where this one has gone.
+        if member.pool in followed and len(member.instance.tags) < TAG_LIMIT:
+            tags[FORMER_POOL] = member.pool
+        steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
     draft.add_steps(steps[:MAX_TAGS_PER_PASS])
 
 

@@ -50,9 +50,7 @@ def _is_missing(context: PlanningContext) -> bool:
 
 
 def _has_all(context: PlanningContext, member: Member) -> bool:
-    pool = context.pools.get(member.name)
-    if pool is None and member in context.observed.warm:
-        pool = next((one for one in context.fleet.pools if one.name == (member.pool or "")), None)
+    pool = context.pool_of(member)
     if pool is None:
         return False
     progress = extension_progress(pool, member)

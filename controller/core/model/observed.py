@@ -6,14 +6,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from controller.core.model.availability import is_normal
-from controller.core.model.tags import (
-    ADOPTED,
-    QUARANTINE,
-    SERIAL,
-    WARM,
-    quarantined_serials,
-    warm_serials,
-)
+from controller.core.model.roles import members_in
+from controller.core.model.tags import ADOPTED, QUARANTINE, SERIAL, WARM
 from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
@@ -360,7 +354,7 @@ class Observed:
         image_versions: The versions of the images that the fleet follows, by key; without those that could not be read.
         waves: The operator's waves; None if there are none.
         costs: Cost limits and paid sizes; None if the fleet has none.
-        recovered_warm: VMs that are taken as the warm pool, because its tag is lost.
+        recovered_warm: VMs that are taken as the warm pool, although no tag says so any more.
         notices: The eviction notices that the daemon has accepted; None without any.
         jobs: The metric of ``scaleIn.idleFirst``; None if this process reads no metrics.
         gone: VMs whose ``Gone`` hooks are due, and that a read by name has not found.
@@ -406,23 +400,20 @@ class Observed:
 
     @property
     def owned(self) -> tuple[Member, ...]:
-        """The managed VMs without the warm pool and those in quarantine, in the order of ``members``."""
-        if apart := {member.name for member in self.warm + self.quarantined}:
-            return tuple(one for one in self.members if one.owned and one.name not in apart)
+        """The managed VMs without a role, in the order of ``members``."""
+        if apart := {member.name for member in self.with_role}:
+            return tuple(member for member in self.managed if member.name not in apart)
         return self.managed
+
+    @property
+    def with_role(self) -> tuple[Member, ...]:
+        """The VMs that are warm, kept or in quarantine. They have a pool, but take no place in it."""
+        return self.warm + self.quarantined
 
     @property
     def quarantined(self) -> tuple[Member, ...]:
         """The VMs that are kept without traffic, unless they are being deleted."""
-        if self.scale_set is None or QUARANTINE not in self.scale_set.tags:
-            return ()
-        listed = quarantined_serials(self.scale_set.tags)
-        return tuple(
-            one
-            for one in self.members
-            if one.owned and not one.adopted and one.name.rpartition("-")[2].lstrip("0") in listed
-            if one.instance.provisioning_state is not ProvisioningState.DELETING
-        )
+        return self.cached(QUARANTINE, lambda: members_in(self, QUARANTINE))
 
     @property
     def managed(self) -> tuple[Member, ...]:
@@ -439,14 +430,13 @@ class Observed:
     @property
     def warm(self) -> tuple[Member, ...]:
         """The VMs of the warm pool, whatever their power state, unless they are being deleted."""
-        found = self.scale_set.tags if self.scale_set else {}
-        if WARM not in found and not self.recovered_warm:
-            return ()
-        listed = warm_serials(found)
+        listed = self.cached(WARM, lambda: members_in(self, WARM))
+        if not self.recovered_warm:
+            return listed
+        names = self.recovered_warm.union(member.name for member in listed)
         return tuple(
-            one
-            for one in self.members
-            if one.instance.tags.get(SERIAL) in listed or one.name in self.recovered_warm
-            if one.owned and not one.adopted
-            if one.instance.provisioning_state is not ProvisioningState.DELETING
+            member
+            for member in self.managed
+            if member.name in names
+            if member.instance.provisioning_state is not ProvisioningState.DELETING
         )

@@ -7,10 +7,13 @@ its template, or only its size, if that pool is new: otherwise a database could 
 
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
+
+Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import (
@@ -21,13 +24,13 @@ from controller.core.model.availability import (
     is_surely_off,
     serves,
 )
-from controller.core.model.tags import created_from
+from controller.core.model.tags import FORMER_POOL, created_from
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from datetime import datetime
 
-    from controller.core.model.observed import Member
+    from controller.core.model.observed import Member, Observed
     from controller.spec.values import Fleet, Pool
 
 
@@ -60,6 +63,61 @@ def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
     return assignment.pools
+
+
+def assign_with_role(
+    fleet: Fleet, observed: Observed, assigned: Mapping[str, Pool]
+) -> dict[str, Pool]:
+    """Return the pool of each warm, kept or quarantined VM that has one. ``assigned`` are the pools of the other VMs."""
+    by_name = {pool.name: pool for pool in fleet.pools}
+    found = {
+        vm.name: by_name[tag] for vm in observed.with_role if (tag := vm.pool or "") in by_name
+    }
+    homeless = [member for member in observed.with_role if member.name not in found]
+    for former in sorted({member.pool or "" for member in homeless}):
+        known = {**assigned, **found}
+        sizes = Counter(pool.name for pool in known.values())
+        followed = _followed(fleet, observed, known, former)
+        new = [pool for pool in fleet.pools if not (former and sizes[pool.name])]
+        for member in (vm for vm in homeless if (vm.pool or "") == former):
+            fitting = [pool for pool in new if any(_fit(pool, member)) or not former]
+            ranks = {
+                pool.name: (*_fit(pool, member), sizes[pool.name] < _most(pool))
+                for pool in (fitting if followed is None else followed)
+            }
+            if ranks:
+                name = max(ranks, key=ranks.__getitem__)
+                found[member.name] = by_name[name]
+                sizes[name] += 1
+    return found
+
+
+def _followed(
+    fleet: Fleet, observed: Observed, known: Mapping[str, Pool], former: str
+) -> list[Pool] | None:
+    """Return the pools that the VMs of a former one belong to now; None if no VM tells.
+
+    While one of them belongs to none, the pool may have been removed by mistake, and the result is empty.
+    """
+    now = observed.observed_at
+    waiting = (vm for vm in observed.owned if vm.name not in known and _is_active(vm, now))
+    if any(member.pool == former for member in waiting):
+        return []
+    names = {
+        known[member.name].name
+        for member in observed.managed
+        if member.name in known
+        and former in {member.pool or "", member.instance.tags.get(FORMER_POOL)}
+    }
+    return [pool for pool in fleet.pools if pool.name in names] or None
+
+
+def _fit(pool: Pool, member: Member) -> tuple[bool, bool]:
+    return _has_template(pool, member), _has_size(pool, member)
+
+
+def _most(pool: Pool) -> int:
+    return pool.autoscale.max_replicas if pool.autoscale else pool.count
 
 
 class _Assignment:

@@ -44,6 +44,7 @@ class Reason(StrEnum):
     WARM_POOL = "WarmPool"
     MIGRATION = "Migration"
     QUARANTINE = "QuarantineEnded"
+    RECORD_COPIED = "RecordCopied"
 
 
 REPLACEMENTS = frozenset(

@@ -148,7 +148,7 @@ class Install:
 
 @dataclass(frozen=True, slots=True)
 class Sweep:
-    """Delete a resource that a deleted VM left behind, or only tag it when it is found first (``marks``).
+    """Delete a resource that a deleted VM left behind, or only change its mark (``marks``): set it, or with ``unmarks`` remove it.
 
     ``leftover`` is its ARM ID, ``instance`` the name of the deleted VM.
     """
@@ -158,6 +158,7 @@ class Sweep:
     marks: bool
     reason: Reason
     why: str
+    unmarks: bool = False
 
     @property
     def name(self) -> str:

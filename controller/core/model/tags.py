@@ -1,6 +1,6 @@
 """Azure tags in which a fleet keeps its state, and the format of their values.
 
-On a VM: its owner, serial number, pool, template fingerprint, intended zone or fault domain, and a hold. On the
+On a VM: its owner, serial number, pool, template fingerprint, intended zone or fault domain, role, and a hold. On the
 scale set: serial numbers, unavailable sizes and a tombstone. On an orphaned resource: when it was first found.
 """
 
@@ -32,6 +32,9 @@ POOL = "evenkeel-pool"
 TEMPLATE = "evenkeel-template"
 PLACE = "evenkeel-place"
 REVISION = "evenkeel-revision"
+ROLE = "evenkeel-role"
+NEEDS = "evenkeel-needs"
+FORMER_POOL = "evenkeel-former-pool"
 HOLD = "evenkeel-hold"
 DELETION_COST = "evenkeel-deletion-cost"
 LEFT_OVER = "evenkeel-left-over-since"
@@ -82,7 +85,9 @@ FIRST_COUNT = 1000
 WARM_ENTRY = re.compile(
     r"(?P<serial>[0-9]{1,8})(?P<drained>d?)(?P<kept>k?)(?P<stage>n|-|\+(?:[0-9a-z]{5})?|)"
 )
-_QUARANTINED = re.compile(r"([1-9][0-9]{0,7})@[0-9a-z]{5}f?")
+QUARANTINE_ENTRY = re.compile(
+    r"(?P<serial>[1-9][0-9]{0,7})(?P<sign>[?@])(?P<until>[0-9a-z]{5})(?P<failed>f?)"
+)
 _HOLD_FIELD = re.compile(r"(?:^|;)\s*(owner|until|reason)\s*=", re.IGNORECASE)
 
 
@@ -114,19 +119,6 @@ def is_released(tags: Mapping[str, str]) -> bool:
 def vm_prefix(fleet: Fleet, set_tags: Mapping[str, str]) -> str:
     """What VM names began with when serial numbers were last reserved: a fleet without ``naming`` can be renamed."""
     return fleet.naming.prefix if fleet.naming else set_tags.get(FLEET, fleet.name)
-
-
-def warm_serials(set_tags: Mapping[str, str]) -> frozenset[str]:
-    """The serial numbers of the VMs that a scale set lists as its warm pool."""
-    parts = (text for name, text in set_tags.items() if name.startswith(WARM))
-    entries = map(WARM_ENTRY.fullmatch, " ".join(parts).split())
-    return frozenset(str(int(one["serial"])) for one in entries if one)
-
-
-def quarantined_serials(set_tags: Mapping[str, str]) -> frozenset[str]:
-    """The serial numbers of the VMs that a scale set lists as in quarantine."""
-    entries = map(_QUARANTINED.fullmatch, set_tags.get(QUARANTINE, "").split())
-    return frozenset(one[1] for one in entries if one)
 
 
 def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
@@ -263,6 +255,11 @@ def orphan_tags(ref: ScaleSetRef, vm: str, now: datetime) -> dict[str, str]:
     """The tags that mark a resource as orphaned: ``2026-11-21T12:00:00+00:00;web-000003``, and the owner."""
     moment = now.replace(microsecond=0).isoformat()
     return {LEFT_OVER: f"{moment};{vm}", OWNER: owner_mark(ref)}
+
+
+def without_orphan_mark(resource_id: str) -> dict[str, None]:
+    """The changes of tags that undo ``orphan_tags``. A disk has had the owner tag since its creation."""
+    return dict.fromkeys((LEFT_OVER,) if "/disks/" in resource_id.lower() else (LEFT_OVER, OWNER))
 
 
 def parse_orphan_mark(tags: Mapping[str, str]) -> OrphanMark | None:

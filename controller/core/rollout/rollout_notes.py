@@ -46,7 +46,7 @@ _DEALLOCATED = "it continues when its deallocated VMs run again"
 NOT_STORED = "is not stored here"
 TAGS_LOST = (
     "the scale set has lost the tags of Evenkeel, which writes them again; "
-    "rollouts, requests and operations that were not complete are forgotten"
+    "rollouts and requests that were not complete are forgotten"
 )
 
 _OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})

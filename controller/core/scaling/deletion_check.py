@@ -14,7 +14,6 @@ from controller.core.model.availability import FAILED_OR_EVICTED, Answer, Phase,
 from controller.core.model.disruptions import Stage
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import REPLACEMENTS, Reason
-from controller.core.model.tags import QUARANTINE
 from controller.core.protection import deletion_blockers, takeover
 from controller.core.scaling.batches import delete_batch
 from controller.core.warm_pool.record import is_deallocated
@@ -117,8 +116,6 @@ def _why_still_kept(fresh: Observed, name: str, now: datetime) -> str:
 
 
 def _why_wanted(fresh: Observed, member: Member) -> str:
-    if fresh.scale_set is None or QUARANTINE not in fresh.scale_set.tags:
-        return ""
     return "its quarantine was requested" * (key_of(member) in read_entries(fresh))
 
 

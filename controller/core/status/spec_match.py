@@ -278,7 +278,7 @@ def is_changing(plan: Plan) -> bool:
 def _is_moving(plan: Plan) -> bool:
     # Warm VMs do not serve, so they do not count.
     steps = any(
-        not (isinstance(one, Sweep) or one.reason is Reason.WARM_POOL)
+        not (isinstance(one, Sweep) or one.reason in {Reason.WARM_POOL, Reason.RECORD_COPIED})
         for one in plan.steps
         if not (isinstance(one, Install) and one.instance in plan.warming)
     )

@@ -10,7 +10,8 @@ from controller.core.disruption import disruption_records
 from controller.core.gate import steps
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.model import tag_values, tags
+from controller.core.lifecycle.adoption import is_created_with_role
+from controller.core.model import roles, tag_values, tags
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create
@@ -55,13 +56,11 @@ class WarmPoolDraft:
     def of_pool(self, pool: Pool) -> list[Member]:
         """Return the listed VMs of a pool that no scale-out has taken, the oldest first."""
         found = (one for _, one in sorted(self.members.items()) if one.name not in self.joining)
-        return [one for one in found if (one.pool or "") == pool.name]
+        return [one for one in found if (own := self.pool_of(one)) and own.name == pool.name]
 
     def pool_of(self, member: Member) -> Pool | None:
         """Return the pool of a listed VM; None if the spec no longer has it."""
-        return next(
-            (one for one in self.context.fleet.pools if one.name == (member.pool or "")), None
-        )
+        return self.context.pool_of(member)
 
     @property
     def room(self) -> int:
@@ -118,6 +117,7 @@ class WarmPoolDraft:
                 self.entries.pop(serial_of(step.instance) or 0, None)
         is_wanted = any(map(counts.warm_members, context.fleet.pools))
         text = warm_pool.format_entries(self.entries) or warm_pool.EMPTY * is_wanted
+        text = roles.list_value(context.observed, tags.WARM, text)
         if text != tag_values.read(context.observed, tags.WARM):
             draft.records[tags.WARM] = text
         draft.warming += (
@@ -148,7 +148,7 @@ def open_draft(context: PlanningContext, draft: PlanDraft) -> WarmPoolDraft | No
     observed = context.observed
     fleet = context.fleet
     is_wanted = fleet.scale_in.deallocates or any(map(counts.warm_members, fleet.pools))
-    if not (tag_values.read(observed, tags.WARM) or is_wanted):
+    if not (roles.read_list(observed, tags.WARM) or is_wanted):
         return None
     stored, members = (
         warm_pool.read_entries(observed),
@@ -156,7 +156,12 @@ def open_draft(context: PlanningContext, draft: PlanDraft) -> WarmPoolDraft | No
     )
     recovered = WarmEntry(was_drained=fleet.drain is not None, is_kept=fleet.scale_in.deallocates)
     entries = {serial: stored.get(serial, recovered) for serial in members}
-    entries |= {
-        serial: stored[serial] for serial in context.open_serials.missing if serial in stored
-    }
+    # A VM that has lost its own tags has its role again when it is adopted.
+    untagged = (
+        number_of(member)
+        for member in (*context.unclaimed, *context.adopting)
+        if is_created_with_role(context, member)
+    )
+    awaited = (*context.open_serials.missing, *untagged)
+    entries |= {serial: stored[serial] for serial in awaited if serial in stored}
     return WarmPoolDraft(context, draft, entries, members)

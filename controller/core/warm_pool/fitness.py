@@ -106,7 +106,7 @@ def _is_empty(context: PlanningContext, pool: Pool) -> bool:
     source = context.decisions.sources.get(pool.name)
     if pool.count or source is None or source.allowed is not None:
         return False
-    warm = (one for one in context.observed.warm if (one.pool or "") == pool.name)
+    warm = (one for one in context.observed.warm if context.pool_of(one) is pool)
     return not any(is_kept(context, one) for one in warm)
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import free_tags
 from controller.core.autoscale.replicas import parse_counts
 from controller.core.disruption import disruption_records
-from controller.core.model import tag_values, tags
+from controller.core.model import roles, tag_values, tags
 from controller.core.model.serials import member_name, serial_of
 from controller.core.rollout.progress import key_of_pool
 from providers.base import PowerState, ProvisioningState
@@ -94,9 +94,11 @@ def capacity(fleet: Fleet, observed: Observed) -> int:
     return (parts * (tags.VALUE_LIMIT - length) - _FOR_TIMES) // length
 
 
-def read_entries(observed: Observed) -> dict[int, WarmEntry]:
-    """Return the entries on the scale set."""
-    return parse_entries(tag_values.read(observed, tags.WARM))
+def read_entries(
+    observed: Observed, written: Mapping[str, str] | None = None
+) -> dict[int, WarmEntry]:
+    """Return the entries in force. ``written`` are the records of a plan."""
+    return parse_entries(roles.read_list(observed, tags.WARM, written))
 
 
 def names_to_read(fleet: Fleet, observed: Observed) -> Iterator[str]:
@@ -123,7 +125,7 @@ def is_deallocated(member: Member) -> bool:
 
 
 def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
-    """If ``evenkeel-warm`` is lost, take the newest deallocated VMs as the warm pool.
+    """If ``evenkeel-warm`` is lost, take deallocated VMs that have not got their role tag yet as the warm pool.
 
     A VM is left out if a hold or a disruption record shows a person's intent.
     """
@@ -147,7 +149,7 @@ def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
 def _probably_kept(observed: Observed) -> Iterator[str]:
     """The count may need them all by now. As members, they would never be started, or be deleted as evicted."""
     marked = disruption_records.records_by_name(observed)
-    for one in observed.managed:
+    for one in observed.owned:
         is_off = one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
         is_deleting = one.instance.provisioning_state is ProvisioningState.DELETING
         if is_off and not (is_deleting or one.adopted or one.hold or one.name in marked):
@@ -159,11 +161,14 @@ def _probably_warm(pool: Pool, observed: Observed, count: int) -> list[str]:
     marked, rules = disruption_records.records_by_name(observed), pool.autoscale
     own = [
         one
-        for one in observed.managed
+        for one in observed.owned
         if (one.pool or "") == pool.name
         and one.instance.provisioning_state is not ProvisioningState.DELETING
     ]
-    room = min(rules.warm_members, len(own) - max(count, rules.min_replicas)) if rules else 0
+    known = sum((member.pool or "") == pool.name for member in observed.warm)
+    room = (
+        min(rules.warm_members - known, len(own) - max(count, rules.min_replicas)) if rules else 0
+    )
     sizes = {one.name.lower() for one in pool.sizes}
     names = [
         one.name

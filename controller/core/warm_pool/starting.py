@@ -20,6 +20,7 @@ from controller.core.model.availability import (
     classify,
 )
 from controller.core.model.reasons import Prevented
+from controller.core.model.tags import REPLACES
 from controller.core.placement import spot_mix
 from controller.core.protection import suspension
 from controller.core.scaling import scaling
@@ -66,17 +67,22 @@ def start_warm_vms(context: PlanningContext, draft: PlanDraft) -> None:
 
 def with_started(context: PlanningContext, draft: PlanDraft) -> PlanningContext:
     """Return a context in which the VMs that the plan takes from warm pools count for their pools."""
-    pools = {pool.name: pool for pool in context.fleet.pools}
-    return with_pools(context, {member.name: pools[member.pool or ""] for member in draft.started})
+    pools = {member.name: pool for member in draft.started if (pool := context.pool_of(member))}
+    return with_pools(context, pools)
 
 
 def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
     """Start VMs for the pools that lack some."""
     context, draft = warm_draft.context, warm_draft.draft
+    # A VM and its successor take one place. Otherwise a new VM would be created for the second.
+    succeeded = {
+        vm.instance.tags.get(REPLACES) for vm in active
+    } & context.decisions.replacing.keys()
+    staying = [member for member in active if member.name not in succeeded]
     for pool in context.fleet.pools:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
-        present = context.members_of(pool, (*active, *context.unclaimed))
+        present = context.members_of(pool, (*staying, *context.unclaimed))
         available = [vm for vm in warm_draft.of_pool(pool) if _is_available(warm_draft, pool, vm)]
         for member in _chosen(warm_draft, pool, available, present):
             if _is_affordable(warm_draft, pool, member, active):
@@ -244,7 +250,8 @@ def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Memb
     percent = where.max_percent_per_domain
     caps = (where.max_per_domain, percent and -(-context.fleet.count * percent // 100))
     other_pools = sum(
-        context.topology.domain_of(one) == name and (one.pool or "") != (member.pool or "")
+        context.topology.domain_of(one) == name
+        and context.pool_of(one) is not context.pool_of(member)
         for one in (context.by_phase.active if any(caps) else ())
     )
     return all(domains[name] + other_pools < cap for cap in caps if cap)

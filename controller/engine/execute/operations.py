@@ -16,6 +16,7 @@ from controller.core.guard.proposal import Proposal
 from controller.core.migration.old_vm import failure_kind, failure_subject
 from controller.core.model import tag_values
 from controller.core.model.observed import FailedRequest
+from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import update_members
 from controller.core.model.tags import LEAVING
 from controller.core.placement.network_preflight import backend_pools_in
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 
 _STOPPED = "not sent: the pass was stopped earlier"
 _NOT_RECORDED = "it waits until the scale set has recorded it"
+_STILL_TAGGED = "it waits until the tags of the VM have been changed"
 _REFUSALS = (Forbidden, Locked, Rejected)
 
 
@@ -112,6 +114,10 @@ async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Pr
     if progress.stopped:
         noted = _remember(work, progress, name, step.action, None)
         return noted.with_outcomes(not_sent(Verb.OPERATE, name, _STOPPED))
+    if step.reason is Reason.OPERATION and (tag_error := _tag_error(progress, name)):
+        # Its tag would still ask for the operation, which could then be repeated.
+        noted = _remember(work, progress, name, step.action, tag_error)
+        return noted.with_outcomes(not_sent(Verb.OPERATE, name, _STILL_TAGGED))
     progress = replace(progress, memory=memory_updates.after_request(progress.memory, name, None))
     try:
         await work.provider.operate(work.fleet.ref, name, step.request)
@@ -125,6 +131,11 @@ async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Pr
             else progress.with_failure(outcome)
         )
     return progress.with_outcomes(accepted(Verb.OPERATE, name, f"{name}: requested to {step.what}"))
+
+
+def _tag_error(progress: Progress, name: str) -> ProviderError | None:
+    tagging = (outcome for outcome in progress.outcomes if outcome.verb is Verb.TAG)
+    return next((one.error for one in tagging if one.instance == name and one.error), None)
 
 
 def _remember(

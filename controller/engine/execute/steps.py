@@ -124,11 +124,11 @@ async def change_tags(work: ExecutionContext, progress: Progress) -> Progress:
             progress = progress.stopped_with(refused(Verb.TAG, step.instance, error))
         except ProviderError as error:
             progress = progress.with_failure(refused(Verb.TAG, step.instance, error))
-            progress = (
-                _tried(work, progress, step)
-                if isinstance(error, Rejected | Forbidden)
-                else progress
-            )
+            if isinstance(error, Rejected | Forbidden):
+                memory = memory_updates.after_refused_tags(
+                    progress.memory, step.instance, work.clock.now
+                )
+                progress = _tried(work, replace(progress, memory=memory), step)
         else:
             progress = _tried(
                 work, progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why)), step

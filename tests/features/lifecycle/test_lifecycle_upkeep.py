@@ -120,8 +120,9 @@ def test_older_role_cannot_restart() -> None:
     """Without the right to restart, the fleet says so, no other VM is taken out of service, and rollouts still work."""
     web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 1})
     refusals = (CallFault(Call.OPERATE, CallFailure.FORBIDDEN, instance=name) for name in web.vms)
-    web.scenario(failures=tuple(refusals))
     web.edit(operations=[{"id": "a", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("drain"))
+    web.scenario(failures=tuple(refusals))
     web.until(lambda: "AuthorizationFailed" in web.said)
     web.run(8)
     assert "AuthorizationFailed" in web.said

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 KEEPING = {"actions": ["Replace"], "graceMinutes": 1, "keepFailed": {"hours": 5}}
 
 
-def _quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
+def request_quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
     """Write what the command writes; without ``hours``, with ``--cancel``."""
     seen, tags = web.preview(), web.tags
     request = quarantine.QuarantineRequest(
@@ -40,10 +40,10 @@ def _quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
     web.write_tags(tags)
 
 
-def _kept(**spec: object) -> RunningFleet:
+def quarantined_fleet(**spec: object) -> RunningFleet:
     web = RunningFleet(**spec)
     web.missing = 1
-    _quarantine(web, vm(1), hours=48)
+    request_quarantine(web, vm(1), hours=48)
     web.until(lambda: web.sent("create"), minutes=6)
     web.converge()
     return web
@@ -52,7 +52,7 @@ def _kept(**spec: object) -> RunningFleet:
 @pytest.mark.parametrize("spec", [{}, {"drain": {"timeoutMinutes": 60}}], ids=["plain", "drain"])
 def test_whole_quarantine(spec: dict[str, object]) -> None:
     """The VM neither serves nor counts, is replaced within minutes, and a new process deletes it when its time ends."""
-    web = _kept(**spec)
+    web = quarantined_fleet(**spec)
     assert (web.serving, web.plan.observed) == ({vm(2), vm(3), vm(4)}, 3)
     assert sorted(web.zones.values()) == [1, 1, 2]
     web.skip(48 * 60 - 30)
@@ -67,7 +67,7 @@ def test_whole_quarantine(spec: dict[str, object]) -> None:
 
 def test_left_alone() -> None:
     """No rollout or scale-in touches the VM, and a hold keeps it beyond its time."""
-    web = _kept(update=quick(0, maxSurge=3))
+    web = quarantined_fleet(update=quick(0, maxSurge=3))
     web.edit(NEW, replicas=2)
     web.converge()
     web.hold(vm(1))
@@ -80,9 +80,9 @@ def test_left_alone() -> None:
 
 def test_cancel() -> None:
     """After `--cancel` the VM gets its traffic back."""
-    web = _kept()
+    web = quarantined_fleet()
     web.edit(replicas=4)
-    _quarantine(web, vm(1))
+    request_quarantine(web, vm(1))
     web.converge()
     assert web.serving == {vm(1), vm(2), vm(3), vm(4)}
 
@@ -94,7 +94,7 @@ def test_hook_comes_first() -> None:
         drain={"hooks": ["jobs"], "timeoutMinutes": 5, "onFailure": "Wait"},
     )
     web.missing = 1
-    _quarantine(web, vm(1), hours=1)
+    request_quarantine(web, vm(1), hours=1)
     web.run(4)
     web.skip(120)
     web.run(3)
@@ -103,7 +103,7 @@ def test_hook_comes_first() -> None:
 
 def test_guard() -> None:
     """The guard rejects the deletion of a VM before the end of its quarantine, and that of a member for this reason."""
-    web = _kept()
+    web = quarantined_fleet()
     step = Delete(Reason.QUARANTINE, (Victim(vm(1), ""), Victim(vm(2), "")), inferred=False)
     found = guard.check(
         web.fleet, web.last.observed, replace(web.plan, steps=(step,)), web.region.clock.now
@@ -120,7 +120,7 @@ def test_guard_in_a_scale_in() -> None:
     web.edit(replicas=2)
     plan = web.preview().plan
     (name,) = plan.victims
-    _quarantine(web, name, hours=48)
+    request_quarantine(web, name, hours=48)
     found = guard.check(web.fleet, web.preview().observed, plan, web.region.clock.now)
     assert found == (
         f"{name} would be removed by a scale-in although its quarantine was requested",
@@ -131,7 +131,7 @@ def test_named_for_removal() -> None:
     """A VM that `scaleIn.remove` names after its quarantine was requested is kept, and the guard has no objection."""
     web = RunningFleet()
     web.missing = 1
-    _quarantine(web, vm(1), hours=48)
+    request_quarantine(web, vm(1), hours=48)
     web.edit(replicas=2, scaleIn={"remove": [vm(1)]})
     web.run(8)
     assert ([one.name for one in web.last.observed.quarantined], web.sent("delete")) == (
@@ -164,7 +164,7 @@ def test_scale_in_after_the_request(hook: HookResult) -> None:
     """A scale-in that comes before the drain has ended does not delete the VM."""
     web = RunningFleet({"jobs": hook}, drain={"hooks": ["jobs"], "timeoutMinutes": 3})
     web.missing = 1
-    _quarantine(web, vm(1), hours=48)
+    request_quarantine(web, vm(1), hours=48)
     web.edit(replicas=2)
     web.run(8)
     assert [one.name for one in web.last.observed.quarantined] == [vm(1)]
@@ -177,7 +177,7 @@ def test_request_just_before_a_deletion() -> None:
     web.edit(replicas=2)
     plan = web.preview().plan
     (name,) = plan.victims
-    _quarantine(web, name, hours=48)
+    request_quarantine(web, name, hours=48)
     fresh = web.preview().observed
     found = confirm_victims(web.fleet, plan, fresh, [name], fresh.observed_at)
     assert found.kept == {name: "its quarantine was requested"}
@@ -197,7 +197,7 @@ def _two_pools(**spec: object) -> tuple[RunningFleet, dict[str, object]]:
 def test_pool_removed_after_the_request(drain: dict[str, object] | None, passes: int) -> None:
     """An approved removal of its pool deletes the other VMs, and this one is drained and kept until its time ends."""
     web, without = _two_pools(drain=drain)
-    _quarantine(web, vm(3), hours=2)
+    request_quarantine(web, vm(3), hours=2)
     web.run(passes)
     web.edit(**without)
     web.run(1)
@@ -218,7 +218,7 @@ def test_request_just_before_a_pool_is_removed() -> None:
     web.approve()
     plan, fleet = web.preview().plan, web.fleet
     web.fleet = before
-    _quarantine(web, vm(3), hours=2)
+    request_quarantine(web, vm(3), hours=2)
     fresh = web.preview().observed
     found = confirm_victims(fleet, plan, fresh, [vm(3), vm(4)], fresh.observed_at)
     assert found.kept == {vm(3): "its quarantine was requested"}
