@@ -12,6 +12,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
 from controller.core.rollout import in_place, members, versions
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
+from providers.documents import mapping_in
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
+    from providers.base import Document
 
 
 @once_per_context
@@ -173,18 +175,30 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
 def _of_former_name(
     context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
 ) -> Progress | None:
-    """Return the progress of a renamed pool, whose VMs have a tag with its former name.
+    """Return the progress of a renamed pool, whose VMs come from a pool that the spec no longer has.
 
-    With another template, it may be a new pool that got the VMs of a removed one only because of their size.
+    With the image of another publisher, it may be a new pool that got the VMs of a removed one only because of their size.
     """
-    names = Counter(one.pool or "" for one in members.active(context, pool))
-    former = (known.get(key_of_pool(name)) for name, _ in names.most_common())
-    found = next(
-        (
-            one
-            for one in former
-            if one and versions.has_digest(versions.version_of(pool), one.target)
-        ),
-        None,
-    )
+    own = [member for member in context.observed.managed if context.pool_of(member) is pool]
+    tagged = Counter(key_of_pool(member.pool or "") for member in own)
+    former = [known[key] for key, _ in tagged.most_common() if key in known]
+    # A crash may have come after the VMs got the new name, and before the scale set did.
+    in_use = {
+        *(key_of_pool(other.name) for other in context.fleet.pools),
+        *(key_of_pool(member.pool or "") for member in context.observed.managed),
+    }
+    former += [known[key] for key in known if own and key not in in_use]
+    version, origin = versions.version_of(pool), _origin(pool.template.document)
+    unedited = [progress for progress in former if versions.has_digest(version, progress.target)]
+    shown = {_origin(member.instance.document or {}) for member in own} - {""}
+    is_same_kind = origin in shown or not shown
+    found = next(iter(unedited or (former if is_same_kind else ())), None)
     return replace(found, key=key_of_pool(pool.name)) if found else None
+
+
+def _origin(document: Document) -> str:
+    """Return the publisher of the image of a template or VM, or the gallery or resource group that has it; empty if unknown."""
+    image = mapping_in(mapping_in(document, "storageProfile"), "imageReference")
+    keys = ("publisher", "id", "sharedGalleryImageId", "communityGalleryImageId")
+    name = next((str(image[key]) for key in keys if image.get(key)), "")
+    return name.lower().partition("/images/")[0]

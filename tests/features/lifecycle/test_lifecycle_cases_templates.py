@@ -238,9 +238,10 @@ def test_restart_replaces_vm_without_template_tag() -> None:
 
 
 def test_other_pool_is_no_renamed_pool() -> None:
-    """If one edit removes a pool and adds one with the same size and another image, no VM is deleted without approval."""
+    """If one edit removes a pool and adds one with the same size and an image of another publisher, no VM is deleted."""
     web = RunningFleet(update=quick(0), **pools(front=1, db=2))
-    web.edit(pools=[pool("front", 1, template()), pool("cache", 2, template(NEW))])
+    image = {"publisher": "Debian", "offer": "debian-12", "sku": "12-gen2", "version": NEW}
+    web.edit(pools=[pool("front", 1, template()), pool("cache", 2, template() | {"image": image})])
     web.run(15)
     assert web.sent("delete") == []
 

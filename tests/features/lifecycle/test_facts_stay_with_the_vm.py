@@ -1,0 +1,308 @@
+"""Roles and pending operations when tags are lost or cannot be written, and when pools are renamed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from controller.core.model import tag_values, tags
+from providers.base import LockLevel, PowerOperation, TagChange
+from providers.errors import Forbidden
+from providers.middleware import Call, Middleware
+from tests.features.waves.test_quarantine import quarantined_fleet, request_quarantine
+from tests.features.workers.test_kept_disks import ALL, KEEP, at_night, morning
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from providers.middleware import Change
+
+pytestmark = pytest.mark.slow
+RESTART = [{"id": "december", "do": "Restart", "members": "all"}]
+FOREIGN = {"owner": "storefront"}
+
+
+def role(web: RunningFleet, name: str) -> str | None:
+    return web.region.vm(name).tags.get(tags.ROLE)
+
+
+def quarantined(web: RunningFleet) -> list[str]:
+    return [member.name for member in web.last.observed.quarantined]
+
+
+def lose_tags(web: RunningFleet) -> None:
+    web.write_tags(FOREIGN)
+    web.new_process()
+
+
+class _NoVmTags(Middleware):
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[Any]]) -> Any:
+        if isinstance(change.request, TagChange):
+            raise Forbidden("AuthorizationFailed", "the role lacks the permission")
+        return await call_next()
+
+
+class _NoScaleSetWrites(Middleware):
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[Any]]) -> Any:
+        if change.call is Call.PUT_GROUP:
+            raise Forbidden("AuthorizationFailed", "the role lacks the permission")
+        return await call_next()
+
+
+def pass_without_scale_set(web: RunningFleet) -> None:
+    """Make a pass that changes VMs but not the scale set, and continue with a new process."""
+    working, web.provider = web.provider, _NoScaleSetWrites(web.provider)
+    web.one_pass()
+    web.provider = working
+    web.new_process()
+
+
+@pytest.mark.parametrize("spec", [{}, {"drain": {"timeoutMinutes": 1}}], ids=["plain", "drain"])
+def test_quarantine_outlasts_the_tags(spec: dict[str, Any]) -> None:
+    """After the scale set has lost its tags, the VM stays without traffic, and is deleted when its time ends."""
+    web = quarantined_fleet(**spec)
+    listed = web.tags[tags.QUARANTINE]
+    web.forget()
+    lose_tags(web)
+    web.run(10)
+    assert (web.requests, web.tags[tags.QUARANTINE]) == ([], listed)
+    web.skip(48 * 60)
+    web.run(3)
+    assert web.names("delete") == [vm(1)]
+
+
+def test_request_outlasts_the_tags() -> None:
+    """A quarantine that was only requested when the tags were lost still begins."""
+    web = RunningFleet()
+    web.missing = 1
+    request_quarantine(web, vm(1), hours=48)
+    web.one_pass()
+    lose_tags(web)
+    web.until(lambda: web.last.converged and web.sent("create"), 15)
+    assert (quarantined(web), web.serving) == ([vm(1)], {vm(2), vm(3), vm(4)})
+
+
+def test_scale_set_decides() -> None:
+    """A role that a lock keeps in the tag of the VM has no effect after the quarantine was cancelled, and is removed later."""
+    web = quarantined_fleet()
+    web.edit(replicas=4)
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    request_quarantine(web, vm(1))
+    web.run(10)
+    assert (quarantined(web), bool(role(web, vm(1)))) == ([], True)
+    assert "a ReadOnly lock forbids changing tags" in web.said
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
+    web.converge()
+    assert (role(web, vm(1)), tags.QUARANTINE in web.tags) == (None, False)
+
+
+def test_vm_without_role_tag() -> None:
+    """A VM that only the scale set lists, as version 0.2.0 leaves it, keeps its role and gets the tag."""
+    web = quarantined_fleet()
+    before = role(web, vm(1))
+    web.by_hand(vm(1), TagChange({tags.ROLE: None}))
+    web.forget()
+    web.run(3)
+    assert (web.requests, quarantined(web), role(web, vm(1))) == ([], [vm(1)], before)
+
+
+@pytest.mark.parametrize("obstacle", ["full", "refused"])
+def test_tag_cannot_be_written(obstacle: str) -> None:
+    """If the VM cannot get the tag, the quarantine works without it, and plans say so."""
+    web = RunningFleet()
+    web.missing = 1
+    if obstacle == "full":
+        room = tags.TAG_LIMIT - len(web.region.vm(vm(1)).tags)
+        web.by_hand(vm(1), TagChange({f"t{number}": "x" for number in range(room)}))
+    else:
+        web.provider = _NoVmTags(web.provider)
+    request_quarantine(web, vm(1), hours=48)
+    web.until(lambda: web.last.converged and web.sent("create"), 15)
+    assert (quarantined(web), role(web, vm(1))) == ([vm(1)], None)
+    assert "only the tags of the scale set record" in web.said
+
+
+def test_tags_of_the_vms_are_replaced() -> None:
+    """Kept VMs that have lost all their tags are kept VMs again when they are adopted."""
+    web = at_night()
+    for name in ALL:
+        web.by_hand(name, TagChange(dict.fromkeys(web.region.vm(name).tags)))
+    web.run(3)
+    web.edit(adopt=sorted(ALL))
+    web.run(3)
+    morning(web)
+    assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+
+
+def test_kept_vms_without_their_field() -> None:
+    """VMs keep their disks if the tags are lost after ``scaleIn.how`` was removed from the spec."""
+    web = at_night()
+    web.edit(autoscale=None, replicas=0, scaleIn=None)
+    lose_tags(web)
+    web.run(5)
+    web.edit(replicas=3)
+    web.reach(3)
+    assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+    assert {role(web, name) for name in ALL} == {None}
+
+
+def test_warm_vm_is_not_guessed() -> None:
+    """After the loss of the tags, the warm VM is the one that was warm, and not a newer one that a person has deallocated."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3, warm={"members": 1}))
+    web.needs, web.missing = None, 1
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.by_hand(vm(4), TagChange({tags.HOLD: "owner=ops"}))
+    web.skip(5)
+    lose_tags(web)
+    web.run(3)
+    assert web.tags[tags.WARM] == "4"
+
+
+def partly_off(size: int, running: int, **spec: Any) -> ScalingFleet:
+    web = ScalingFleet(autoscale={"minReplicas": size, "maxReplicas": size}, scaleIn=KEEP, **spec)
+    web.edit(autoscale={"minReplicas": running, "maxReplicas": size})
+    web.scale(running, minutes=24 * 60)
+    web.reach(running)
+    return web
+
+
+@pytest.mark.parametrize("loses_tags", [False, True])
+def test_kept_vms_get_the_operation(*, loses_tags: bool) -> None:
+    """VMs that were deallocated during an operation get it when they run again, and no VM gets it twice."""
+    web = partly_off(4, 2, update={"maxSurge": 0, "maxUnavailable": 1})
+    web.edit(operations=RESTART)
+    web.converge()
+    assert len(web.sent("restart")) == 2
+    if loses_tags:
+        lose_tags(web)
+        web.converge()
+    web.scale(4)
+    web.reach(4)
+    assert sorted(web.names("restart")) == [vm(1), vm(2), vm(3), vm(4)]
+    assert not any(tags.NEEDS in record.tags for record in web.vms.values())
+
+
+def test_more_vms_than_the_record_can_list() -> None:
+    """Many kept VMs get each of several operations once, although the scale set has no room for their numbers."""
+    web = partly_off(30, 3, update={"maxSurge": 0, "maxUnavailable": 15})
+    web.edit(operations=[{**RESTART[0], "id": f"restart-{number}"} for number in range(4)])
+    web.converge()
+    assert ",0" in tag_values.joined(web.tags, tags.OPERATIONS)
+    web.scale(30, minutes=24 * 60)
+    web.reach(30, minutes=300)
+    assert sorted(web.names("restart")) == sorted([vm(serial) for serial in range(1, 31)] * 4)
+
+
+def test_operation_outlasts_the_tags() -> None:
+    """An operation continues after the scale set has lost its tags, with the VMs that have not had it."""
+    web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
+    web.edit(operations=RESTART)
+    web.until(lambda: web.sent("restart"))
+    lose_tags(web)
+    web.converge()
+    assert web.names("restart") == [vm(1), vm(2), vm(3)]
+
+
+def test_operation_waits_for_the_tag() -> None:
+    """While the tag that asks for an operation cannot be removed, the operation is not requested."""
+    web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
+    web.edit(operations=RESTART)
+    web.one_pass()
+    working, web.provider = web.provider, _NoVmTags(web.provider)
+    web.run(10)
+    assert web.sent("restart") == []
+    web.provider = working
+    web.converge()
+    assert sorted(web.names("restart")) == [vm(1), vm(2), vm(3)]
+
+
+def test_operation_after_a_quarantine() -> None:
+    """A VM that was in quarantine during an operation gets it when it is back in service."""
+    web = quarantined_fleet()
+    web.edit(operations=RESTART, update={"maxSurge": 0, "maxUnavailable": 1})
+    web.converge()
+    assert vm(1) not in web.names("restart")
+    web.edit(replicas=4)
+    request_quarantine(web, vm(1))
+    web.converge()
+    assert web.names("restart").count(vm(1)) == 1
+
+
+def kept_pool(name: str, running: int = 3, image: str = OLD) -> dict[str, Any]:
+    """Return a pool of three VMs, of which a schedule lets some run."""
+    always = {"name": "always", "from": "00:00", "until": "24:00", "running": running}
+    rules = {"minReplicas": 3, "maxReplicas": 3, "schedules": [always] if running < 3 else []}
+    return {"name": name, "autoscale": rules, "sizes": SIZES, "template": template(image)}
+
+
+class _WithKeptVms(ScalingFleet):
+    """The pool ``blue`` has three VMs, of which ``running`` are not deallocated."""
+
+    def __init__(self, running: int, *others: dict[str, Any], **spec: Any) -> None:
+        super().__init__(**pools() | {"pools": [kept_pool("blue"), *others]}, scaleIn=KEEP, **spec)
+        self.edit(pools=[kept_pool("blue", running), *others])
+        self.until(lambda: self.last.converged and len(self.deallocated) == 3 - running)
+
+    def ceiling(self) -> int:
+        return super().ceiling() + len(self.deallocated)
+
+
+@pytest.mark.parametrize("running", [0, 1])
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_kept_vms_follow_their_pool(running: int, *, is_locked: bool) -> None:
+    """Kept VMs are started for their pool after it was renamed, also one that was locked when the others got the new name."""
+    web = _WithKeptVms(running)
+    last = max(web.deallocated)
+    if is_locked:
+        web.lock(last, LockLevel.READ_ONLY)
+    web.edit(pools=[kept_pool("front", running)])
+    web.as_command()
+    web.run(3)
+    assert web.sent("start") == []
+    if is_locked:
+        web.region.remove_lock(web.fleet.ref.instance_id(last))
+    web.edit(pools=[kept_pool("front")])
+    web.reach(3)
+    assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+
+
+def test_count_follows_kept_vms() -> None:
+    """A renamed pool keeps its override, also while all its VMs are deallocated."""
+    web = _WithKeptVms(0)
+    web.scale(3)
+    web.edit(pools=[kept_pool("front", 0)])
+    web.reach(3, minutes=10)
+    assert web.serving == ALL
+
+
+def test_kept_vms_of_a_removed_pool() -> None:
+    """Kept VMs of a removed pool join no other pool, although it has the same template and lacks VMs."""
+    web = _WithKeptVms(0, kept_pool("green"))
+    kept = web.deallocated
+    web.edit(pools=[kept_pool("green") | {"autoscale": {"minReplicas": 5, "maxReplicas": 5}}])
+    web.reach(5)
+    assert web.deallocated == kept
+
+
+@pytest.mark.parametrize("running", [0, 1])
+def test_renamed_and_edited_while_off(running: int) -> None:
+    """The rollout of a pool that is renamed and edited reaches its kept VMs when they run."""
+    web = _WithKeptVms(running, update=quick(0))
+    web.edit(pools=[kept_pool("front", running, NEW)])
+    web.run(3)
+    web.edit(pools=[kept_pool("front", image=NEW)])
+    web.until(lambda: web.last.converged and web.images == {NEW: 3})
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_renamed_and_edited(*, crashes: bool) -> None:
+    """One of two pools is renamed and edited at once and is rolled out, also if the VMs get the name before the scale set does."""
+    web = RunningFleet(update=quick(0), **pools(back=1, blue=2))
+    web.edit(pools=[*pools(back=1)["pools"], *pools(NEW, front=2)["pools"]])
+    if crashes:
+        pass_without_scale_set(web)
+    web.converge()
+    assert web.images == {OLD: 1, NEW: 2}
