@@ -2,7 +2,8 @@
 
 A resource that Azure should have deleted with its VM is first marked with the tag ``evenkeel-left-over-since``, which holds the
 time and the VM. It is deleted 30 minutes later if it is still unused. The tag is the only lasting record: without it the resource
-is kept. A hold or a lock keeps it, too. What may have been detached on purpose is only reported.
+is kept. A hold or a lock keeps it, too, and one that is seen in use loses the tag.
+ What may have been detached on purpose is only reported.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Sweep
 from controller.core.protection import limits, suspension
-from controller.core.protection.locks import deletion_lock
+from controller.core.protection.locks import deletion_lock, read_only_lock
 from controller.spec.values import Process
 from providers.base import OrphanKind
 from providers.documents import mapping_in, mappings_in
@@ -53,6 +54,12 @@ def to_confirm(
     free = [one for one in observed.orphans or () if not why_kept(observed.locks, one, now)]
     certain = [one for one in free if one.deleted_vm is not None]
     others = [one for one in free if one.deleted_vm is None]
+    # A hold or a lock may end, so what it keeps must lose its mark when it is used, too.
+    others += (
+        one
+        for one in observed.orphans or ()
+        if tags.parse_orphan_mark(one.tags) and why_kept(observed.locks, one, now)
+    )
     return {
         one.id: str(names_to_search.former_owner(one))
         for one in (*certain, *others[:MAX_UNCERTAIN])
@@ -118,6 +125,7 @@ def plan_cleanup(context: PlanningContext, draft: PlanDraft) -> None:
         return
     room = _deletions_allowed(context, draft)
     marks = MAX_MARKS_PER_PASS
+    draft.add_steps(_unmarked(context))
     for one in _deletable(context):
         owner, since = one.deleted_vm, marked_since(one, context.now)
         if owner is None or names_to_search.former_owner(one) is None:
@@ -131,6 +139,35 @@ def plan_cleanup(context: PlanningContext, draft: PlanDraft) -> None:
             room -= 1
             why = f"left behind by {source}; marked at {since:%H:%M} UTC"
             draft.add_step(Sweep(one.id, owner, False, Reason.LEFT_OVER, why))  # noqa: FBT003 -- as above
+
+
+def _unmarked(context: PlanningContext) -> Iterator[Sweep]:
+    """Somebody wants a resource that was used after its mark, so it is kept also when it is unused again."""
+    observed = context.observed
+    for resource in used_again(observed.orphans or ()):
+        mark = tags.parse_orphan_mark(resource.tags)
+        is_ours = tags.is_owned(context.fleet.ref, resource.tags)
+        if mark and is_ours and read_only_lock(resource.id, observed.locks) is None:
+            why = "it has been used since it was marked, so it is no longer deleted"
+            yield Sweep(
+                resource.id, mark.vm, marks=True, reason=Reason.LEFT_OVER, why=why, unmarks=True
+            )
+
+
+def used_again(orphans: Sequence[OrphanedResource]) -> list[OrphanedResource]:
+    """Return the resources that are seen in use. An address is not, as long as only the unused NIC of its own VM has it."""
+    used = {resource.id.lower() for resource in orphans if resource.used_by}
+
+    def is_in_use(resource: OrphanedResource) -> bool:
+        if resource.used_by is None:
+            return _was_used_again(resource)
+        user = resource.used_by.lower().partition("/ipconfigurations/")[0]
+        mark = tags.parse_orphan_mark(resource.tags)
+        is_own_nic = mark and user.rpartition("/")[2].startswith(f"{mark.vm.lower()}-")
+        return not (resource.kind is OrphanKind.ADDRESS and is_own_nic and user not in used)
+
+    marked = (resource for resource in orphans if tags.parse_orphan_mark(resource.tags))
+    return [resource for resource in marked if resource.confirmed and is_in_use(resource)]
 
 
 def marked_since(resource: OrphanedResource, now: datetime) -> datetime | None:
@@ -213,10 +250,12 @@ def _notes(context: PlanningContext, orphans: Sequence[OrphanedResource]) -> Ite
 
 def _deletable(context: PlanningContext) -> list[OrphanedResource]:
     """Orphaned resources that are confirmed to be unused and that nothing protects; marked ones first, by time."""
+    used = {resource.id for resource in used_again(context.observed.orphans or ())}
     found = [
         one
         for one in context.observed.orphans or ()
         if _is_unused(one) and not why_kept(context.observed.locks, one, context.now)
+        if one.id not in used
     ]
     now = context.now
     return sorted(found, key=lambda one: (marked_since(one, now) or now, one.id.lower()))

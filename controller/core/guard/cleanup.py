@@ -40,7 +40,9 @@ def check(proposal: Proposal) -> Iterator[str]:
     for step, times in Counter(plan.sweeps).items():
         if times > 1:
             yield f"{step.name} would be marked or deleted {times} times"
-        yield from _resource(fleet, observed, step, now)
+        # Removing a mark can only keep a resource.
+        if not (step.marks and step.unmarks):
+            yield from _resource(fleet, observed, step, now)
     yield from _limits(fleet, observed, plan, now)
 
 

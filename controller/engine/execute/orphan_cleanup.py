@@ -38,9 +38,17 @@ async def clean_up_orphans(work: ExecutionContext, progress: Progress) -> Progre
 
 
 async def _mark(work: ExecutionContext, step: Sweep) -> Outcome:
+    if step.unmarks:
+        return await _unmark(work, step)
     marked = tags.orphan_tags(work.fleet.ref, step.instance, work.clock.now)
     await work.provider.sweep(work.fleet.ref, step.leftover, TagChange(marked))
     return accepted(Verb.SWEEP, step.name, f"marked {step.name} as orphaned")
+
+
+async def _unmark(work: ExecutionContext, step: Sweep) -> Outcome:
+    change = TagChange(tags.without_orphan_mark(step.leftover))
+    await work.provider.sweep(work.fleet.ref, step.leftover, change)
+    return accepted(Verb.SWEEP, step.name, f"removed the mark of {step.name}, which was used again")
 
 
 async def _delete(work: ExecutionContext, step: Sweep) -> Outcome:
@@ -48,6 +56,8 @@ async def _delete(work: ExecutionContext, step: Sweep) -> Outcome:
     confirmed = await observe_orphans(
         work.fleet, work.provider, work.clock, {step.leftover: step.instance}
     )
+    if orphan_deletion.used_again(confirmed.orphans or ()):
+        return await _unmark(work, step)
     why = orphan_deletion.recheck(work.fleet, confirmed, step, work.clock.now)
     if why:
         return not_sent(Verb.SWEEP, step.name, f"{step.name} is kept: {why}")

@@ -268,7 +268,7 @@ def _install_entry(step: Install) -> dict[str, Json]:
 def _sweep_entry(step: Sweep) -> dict[str, Json]:
     return {
         "verb": "sweep",
-        "action": "mark" if step.marks else "delete",
+        "action": "unmark" if step.unmarks else "mark" if step.marks else "delete",
         "resource": step.leftover,
         "instance": step.instance,
         "reason": str(step.reason),

@@ -97,4 +97,7 @@ def planned(seen: Observed, fleet: Fleet | None = None) -> Plan:
 
 def steps_of(made: Plan) -> list[str]:
     """The steps for orphaned resources in a plan, such as ``mark web-000001-nic`` or ``delete web-000001-nic``."""
-    return [f"{'mark' if step.marks else 'delete'} {step.name}" for step in made.sweeps]
+    return [
+        f"{'unmark' if step.unmarks else 'mark' if step.marks else 'delete'} {step.name}"
+        for step in made.sweeps
+    ]

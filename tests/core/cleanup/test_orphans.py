@@ -65,7 +65,9 @@ def test_invalid_mark_is_replaced(text: str) -> None:
 def test_resource_in_doubt_is_kept(over: dict[str, Any]) -> None:
     """A resource that was not read individually, is in use or still has its VM is not touched."""
     for minutes in (None, 600):
-        assert planned(observed_with(an_orphan(NIC, minutes, **over))).sweeps == ()
+        assert all(
+            step.unmarks for step in planned(observed_with(an_orphan(NIC, minutes, **over))).sweeps
+        )
 
 
 @pytest.mark.parametrize(

@@ -106,7 +106,7 @@ def test_other_disks_with_the_name_stay(over: dict[str, Any]) -> None:
         assert names is not None
         found = orphans.find_orphans(cleaning_fleet(), names, (one,), Memory())
         made = planned(with_disks(observed_with(*found), HAS))
-        assert made.sweeps == ()
+        assert all(step.unmarks for step in made.sweeps)
         assert not any("left behind" in note for note in made.notes)
         assert violations(seen, one) != ""
 

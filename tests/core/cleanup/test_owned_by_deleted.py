@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core import guard
 from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.model import tags
 from controller.core.model.observed import Member, Memory, Observed
@@ -138,10 +139,42 @@ def test_address_follows_its_nic(steps: list[str], *, deleted_with_nic: bool) ->
 
 def test_address_is_deleted_after_its_nic() -> None:
     """A marked address stays as long as its NIC exists."""
-    in_use = an_orphan(f"{NIC}-ip", 31, OrphanKind.ADDRESS, used_by="/nic", deleted_with_nic=True)
+    user = f"{an_orphan(NIC).id}/ipConfigurations/ipv4"
+    in_use = an_orphan(f"{NIC}-ip", 31, OrphanKind.ADDRESS, used_by=user, deleted_with_nic=True)
     assert planned(found_after(Memory(), in_use)).sweeps == ()
     free = replace(in_use, used_by=None)
     assert steps_of(planned(found_after(Memory(), free))) == [f"delete {NIC}-ip"]
+
+
+@pytest.mark.parametrize(
+    "resource",
+    [
+        an_orphan(NIC, 5, used_by="/vms/rescue"),
+        an_orphan(f"{NIC}-ip", 5, OrphanKind.ADDRESS, used_by="/nics/other", deleted_with_nic=True),
+        a_disk(minutes=5, used_by="/vms/rescue"),
+        a_disk(minutes=60, last_used_at=NOW),
+    ],
+)
+def test_used_resource_loses_its_mark(resource: OrphanedResource) -> None:
+    """A marked resource that is seen in use loses its mark, and is kept when it is unused again."""
+    seen = found_after(Memory(), resource)
+    made = planned(seen)
+    assert steps_of(made) == [f"unmark {resource.name}"]
+    assert guard.check(cleaning_fleet(), seen, made, NOW) == ()
+    removed = tags.without_orphan_mark(resource.id)
+    left = {name: value for name, value in resource.tags.items() if name not in removed}
+    later = planned(found_after(Memory(), replace(resource, tags=left, used_by=None)))
+    assert later.sweeps == ()
+    assert any("Evenkeel keeps it" in note for note in later.notes)
+
+
+def test_address_of_a_used_nic_loses_its_mark() -> None:
+    """If somebody uses an orphaned NIC, its address is in use, too."""
+    nic = an_orphan(NIC, 31, used_by="/vms/rescue")
+    user = f"{nic.id}/ipConfigurations/ipv4"
+    address = an_orphan(f"{NIC}-ip", 31, OrphanKind.ADDRESS, used_by=user, deleted_with_nic=True)
+    made = planned(found_after(Memory(), nic, address))
+    assert steps_of(made) == [f"unmark {NIC}", f"unmark {NIC}-ip"]
 
 
 def test_detached_from_surviving_vm_is_forgotten() -> None:
