@@ -53,6 +53,7 @@ from controller.core.rollout import member_tags, sources, versions
 from controller.core.scaling import above_limit, claims, idle_workers, kept_quota, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
+from controller.core.status.lasting_waits import find_lasting_wait
 from controller.core.warm_pool import deallocation, starting
 from controller.core.warm_pool import planning as warm_pools
 from controller.core.zone_loss import planning as zone_loss
@@ -123,7 +124,9 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     approval = None if obstacle else needed_approval(context)
     finished = with_companions(context, plan_assembly.finish(context, draft, approval))
     return replace(
-        finished, hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps)
+        finished,
+        lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
+        hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),
     )
 
 

@@ -12,7 +12,7 @@ from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.reasons import Prevented
 from controller.core.status.spec_match import DRAINED
-from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK
+from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.actions.daemon_actions import waiting_token
 from controller.engine.actions.proposals import ActionName
 

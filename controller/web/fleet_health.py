@@ -17,7 +17,7 @@ from controller.core.status.spec_match import (
     INSTANCES_NEED_PERSON,
     will_change,
 )
-from controller.core.status.status import REPLACEMENT_STUCK, ROLLOUT_STUCK
+from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
 from controller.formats.views.phrases import counted

@@ -12,6 +12,7 @@ from controller.core.disruption import (
     maintenance,
     operations,
     outdated,
+    progress,
     rebalance,
     repair,
     requests,
@@ -20,6 +21,7 @@ from controller.core.disruption import (
 )
 from controller.core.disruption.budget import budget_of, restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.hung import hung_vms
 from controller.core.disruption.spot_notices import find_noticed
 from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
@@ -33,7 +35,7 @@ from controller.spec.values import Action, Process
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
 
@@ -86,23 +88,28 @@ _UNSEEN = Blocked(
 @once_per_context
 def find_candidates(context: PlanningContext) -> Mapping[str, Candidate]:
     """Return what should be done with each VM, by name. If several reasons apply to a VM, one of them is chosen."""
-    if advance.is_stopped(context):
-        return {}
     found: dict[str, Candidate] = {}
-    scaled_in = {
-        name
-        for name, record in context.disruption_records.items()
-        if record.reason is Reason.SCALE_IN
-    }
-    for cause in CAUSES:
-        for one in cause.find(context):
-            name = one.member.name
-            if name in scaled_in or not one.member.owned or _waits_for_start(context, one):
-                continue
-            ruled = _with_rules(context, cause, one)
-            if name not in found or _rank(context, ruled) < _rank(context, found[name]):
-                found[name] = ruled
+    for candidate in progress.with_waits(context, all_candidates(context)):
+        name = candidate.member.name
+        if name not in found or _rank(context, candidate) < _rank(context, found[name]):
+            found[name] = candidate
     return found
+
+
+@once_per_context
+def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
+    """Return each reason that applies to a VM, the most urgent first."""
+    if advance.is_stopped(context):
+        return ()
+    records = context.disruption_records.items()
+    scaled_in = {name for name, record in records if record.reason is Reason.SCALE_IN}
+    return [
+        _with_rules(context, cause, candidate)
+        for cause in CAUSES
+        for candidate in cause.find(context)
+        if candidate.member.owned and candidate.member.name not in scaled_in
+        if not _waits_for_start(context, candidate)
+    ]
 
 
 def _waits_for_start(context: PlanningContext, one: Candidate) -> bool:
@@ -133,7 +140,10 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     must_complete = reason in _ON_ALL_VMS or is_unhindered
     completes_request = is_requested and must_complete and not candidate.serves_again
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
-    continues_drain = is_possible and has_begun and is_draining and not is_repair
+    yields_to_repair = member.name in hung_vms(context) and candidate.action is not Action.REPLACE
+    continues_drain = (
+        is_possible and has_begun and is_draining and not (is_repair or yields_to_repair)
+    )
     is_busy = is_draining or is_in_progress
     is_marked = record is not None and record.reason is reason
 

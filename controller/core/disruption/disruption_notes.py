@@ -51,6 +51,7 @@ _ENDS = {
     Prevented.DRAINING: "; the drain times out at",
     Prevented.WINDOW: "; the next one opens at",
     Prevented.COOLDOWN: "; the wait ends at",
+    Prevented.NO_PROGRESS: "; the next attempt is at",
     Prevented.IN_PROGRESS: "; the wait ends at",
     Prevented.PER_HOUR: "; the next VM follows at",
 }

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of
+from controller.core.disruption.hung import failed_before_drain, hung_vms
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
@@ -92,7 +93,7 @@ def draining(
         return record, DrainState(Blocked(Prevented.DRAINING, pools.unread))
     state = replace(_after_traffic(context, one, record, pools), refused=pools.refused)
     if state.waits is None and must_be_idle(context, one, record):
-        was_down = _was_down(context, one, record)
+        was_down = _was_down(context, one)
         state = replace(
             state, waits=after_drain(context, member, record, state.calls, was_down=was_down)
         )
@@ -104,14 +105,15 @@ def must_be_idle(context: PlanningContext, one: Candidate, record: DisruptionRec
     """Whether the drain ends only when the metric of ``idleFirst`` has shown the VM idle. An eviction does not wait for that."""
     if not context.fleet.scale_in.idle_metric or record.action is Action.DRAIN:
         return False
-    return not (one.is_imminent or one.reason in _IGNORE_JOBS)
+    return not (
+        one.is_imminent or one.reason in _IGNORE_JOBS or one.member.name in hung_vms(context)
+    )
 
 
-def _was_down(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
-    """Whether a VM did not serve before its drain. One that fails its probe since may do so because of a hook."""
-    member, started = one.member, record.drained_at or context.now
-    is_down = context.health[member.name] is Answer.NO
-    return one.reason in _OF_BROKEN_VMS or (is_down and context.since(member) <= started - _LATE)
+def _was_down(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a VM is certainly broken. One that fails its probe only since its drain may do so because of a hook."""
+    is_repaired = one.reason in _OF_BROKEN_VMS or one.member.name in hung_vms(context)
+    return is_repaired or failed_before_drain(context, one.member)
 
 
 def _after_traffic(
@@ -127,7 +129,7 @@ def _after_traffic(
     # An idle VM that is not closed can get a job at any moment.
     must_close = must_be_idle(context, one, record)
     is_late = context.now >= deadline and not (drain.waits or must_close)
-    is_over = is_late or _was_down(context, one, record)
+    is_over = is_late or _was_down(context, one)
     if drain.hooks:
         identity = f"{member.name}-{tag_values.format_time(started)}"
         calls = tuple(

@@ -5,7 +5,7 @@ rebalancing needed could not be created. Entries such as ``?41:hu2w1`` say since
 first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails. Entries such as
 ``~41:hu2w1`` do the same for a VM whose availability is unknown. Entries such as ``^2:hu2w1`` say
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
-ended in a period.
+ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.streaks import Streak, parse_streaks
 from controller.core.model import tag_values
 from controller.core.model.tags import DISRUPTIONS
 
@@ -30,6 +31,7 @@ MAX_NOT_SERVING = 8
 _NOT_SERVING = re.compile(rf"\?(\d{{1,8}}):({tag_values.TIME})")
 _UNKNOWN = re.compile(rf"~(\d{{1,8}}):({tag_values.TIME})")
 _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
+_CLOSED = re.compile(r"=(\d{1,8})")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -46,6 +48,8 @@ class Pace:
         noticed: How many VMs were replaced for an eviction notice in each period of the last hour.
         recovered: Since when zones work again whose VMs have substitutes.
         unknown: Since when no source has confirmed VMs whose availability is unknown.
+        served_closed: The VMs in a drain that were seen to serve after their hooks had acted.
+        streaks: How the latest replacements have ended.
     """
 
     periods: _Periods = ()
@@ -54,6 +58,8 @@ class Pace:
     noticed: _Periods = ()
     recovered: tuple[tuple[str, datetime], ...] = ()
     unknown: tuple[tuple[int, datetime], ...] = ()
+    served_closed: tuple[int, ...] = ()
+    streaks: tuple[Streak, ...] = ()
 
     @property
     def count(self) -> int:
@@ -69,7 +75,9 @@ class Pace:
         noticed = (f"*{tag_values.format_time(end)}:{number}" for end, number in self.noticed)
         zones = (f"^{zone}:{tag_values.format_time(since)}" for zone, since in self.recovered)
         unknown = (f"~{serial}:{tag_values.format_time(since)}" for serial, since in self.unknown)
-        return " ".join((*entries, *refusal, *down, *noticed, *zones, *unknown))
+        closed = (f"={serial}" for serial in self.served_closed)
+        streaks = (streak.text for streak in self.streaks)
+        return " ".join((*entries, *refusal, *down, *noticed, *zones, *unknown, *closed, *streaks))
 
     def with_marked(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""
@@ -110,7 +118,11 @@ def read_pace(observed: Observed) -> Pace:
     down = tuple((int(serial), since) for serial, since in _times(_NOT_SERVING, entries, now))
     periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
     unknown = tuple((int(serial), since) for serial, since in _times(_UNKNOWN, entries, now))
-    return Pace(periods, refused_at, down, noticed, _times(_RECOVERED, entries, now), unknown)
+    recovered = _times(_RECOVERED, entries, now)
+    closed = tuple(int(entry[1]) for entry in filter(None, map(_CLOSED.fullmatch, entries)))
+    return Pace(
+        periods, refused_at, down, noticed, recovered, unknown, closed, parse_streaks(entries, now)
+    )
 
 
 def _times(

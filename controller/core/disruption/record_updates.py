@@ -21,7 +21,7 @@ from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -81,15 +81,14 @@ def _excuse_surplus(draft: PlanDraft) -> None:
         ]
 
 
-def _write_tags(outcomes: Outcomes, newly_marked: Iterable[Candidate]) -> None:
+def _write_tags(outcomes: Outcomes, newly_marked: Sequence[Candidate]) -> None:
     context, draft = outcomes.context, outcomes.draft
     records = _all_records(outcomes)
     text = format_records(records)
     draft.disruption_tag = None if text == tag_values.read(context.observed, tags.LEAVING) else text
-    scheduled = sum(candidate.is_scheduled for candidate in newly_marked)
     other_tags = {
         tags.OPERATIONS: operations.new_tag_value(context, draft),
-        tags.DISRUPTIONS: times.new_tag_value(context, scheduled, records),
+        tags.DISRUPTIONS: times.new_tag_value(context, newly_marked, records),
     }
     draft.records |= {
         name: text

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import rebalance
+from controller.core.disruption import causes, hung, progress, rebalance
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
 from controller.core.model import tag_values
@@ -22,30 +22,52 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
     from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.disruption.pace import Pace
     from controller.core.model.observed import Member
 
 _DOWN = frozenset({*UNHEALTHY_PHASES, Phase.STOPPED})
+_MAX_PARTS = 2
 
 
 def new_tag_value(
-    context: PlanningContext, marked: int, records: Sequence[DisruptionRecord]
+    context: PlanningContext, marked: Sequence[Candidate], records: Sequence[DisruptionRecord]
 ) -> str:
-    """Return the value of ``evenkeel-disruptions`` after a plan has marked this many VMs on schedule, and has left these records."""
-    pace, wanted = read_pace(context.observed), context.fleet.rebalance
-    not_serving = _not_serving(context, dict(pace.not_serving))
-    recovered = tuple(sorted(outage.recoveries(context).items()))
-    unknown = _unknown(context, dict(pace.unknown))
-    pace = replace(pace, not_serving=not_serving, recovered=recovered, unknown=unknown)
-    if marked and context.fleet.update.per_hour is not None:
-        pace = pace.with_marked(marked, context.now)
+    """Return the value of ``evenkeel-disruptions`` after a plan has marked these VMs, and has left these records."""
+    before = read_pace(context.observed)
+    pace = replace(
+        before,
+        not_serving=_not_serving(context, dict(before.not_serving)),
+        recovered=tuple(sorted(outage.recoveries(context).items())),
+        unknown=_unknown(context, dict(before.unknown)),
+        refused_at=_refused_at(context, before.refused_at),
+        served_closed=hung.served_closed(context, before.served_closed),
+        streaks=progress.streaks_after(context, causes.all_candidates(context), marked),
+    )
+    scheduled = sum(candidate.is_scheduled for candidate in marked)
+    if scheduled and context.fleet.update.per_hour is not None:
+        pace = pace.with_marked(scheduled, context.now)
     if ended := _ended_notices(context, records):
         pace = pace.with_noticed(ended, context.now)
+    return _fitting(pace).text
+
+
+def _refused_at(context: PlanningContext, stored: datetime | None) -> datetime | None:
+    """Return when rebalancing last found no capacity, for as long as its cooldown lasts."""
     if rebalance.is_refused(context):
-        return replace(pace, refused_at=tag_values.next_minute(context.now)).text
+        return tag_values.next_minute(context.now)
+    wanted = context.fleet.rebalance
     cooldown = timedelta(minutes=wanted.cooldown_minutes if wanted else 0)
-    is_over = pace.refused_at is not None and pace.refused_at + cooldown <= context.now
-    return replace(pace, refused_at=None).text if is_over else pace.text
+    return stored if stored and context.now < stored + cooldown else None
+
+
+def _fitting(pace: Pace) -> Pace:
+    """Leave out drained VMs and then the shortest streaks, so that the value needs no more tags than are kept free for it."""
+    while (pace.served_closed or pace.streaks) and len(tag_values.split(pace.text)) > _MAX_PARTS:
+        streaks = pace.streaks if pace.served_closed else pace.streaks[:-1]
+        pace = replace(pace, served_closed=pace.served_closed[:-1], streaks=streaks)
+    return pace
 
 
 def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]) -> int:
@@ -64,7 +86,7 @@ def _not_serving(
     context: PlanningContext, stored: Mapping[int, datetime]
 ) -> tuple[tuple[int, datetime], ...]:
     """Return since when VMs have not served, as far as the next process may need that."""
-    is_rolling = any(progress.state is State.ROLLING for _, progress in advance.running(context))
+    is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     needs_times = bool(context.fleet.repair or context.disruption_records or is_rolling)
     records_all = needs_times and context.memory.is_first_pass
     keeps_stored = needs_times and bool(stored)

@@ -60,6 +60,9 @@ def lost_jobs(proposal: Proposal) -> Iterator[str]:
         return
     records = disruption.read_records(observed)
     names = _removed(plan, Reason.SCALE_IN) | _disrupted(observed, plan)
+    if fleet.repair is not None:
+        # Repair may end the job of a VM that does not work, so a scale-in may, too.
+        names -= {vm.name for vm in observed.members if serves(vm.instance, now) is Answer.NO}
     quiet, series = timedelta(seconds=fleet.scale_in.quiet_seconds), observed.jobs
     for member in observed.members:
         if member.name not in names or member.instance.power_state is not PowerState.RUNNING:

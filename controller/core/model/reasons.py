@@ -123,6 +123,8 @@ class Prevented(StrEnum):
     IN_PROGRESS = "InProgress"
     REFUSED = "RequestRefused"
     REPAIR_FAILED = "RepairFailed"
+    NO_PROGRESS = "NoProgress"
+    DEADLOCK = "Deadlock"
     DATA_DISKS = "DataDisks"
     NO_CONSENT = "NoConsent"
     OLD_SET = "OldSet"

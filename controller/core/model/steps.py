@@ -346,6 +346,7 @@ class Plan:
         records: New values of other tags of the scale set, by name. An empty one removes the tag.
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
         broken_successors: VMs that have not served for long, so that those which they should replace are kept.
+        lasting_wait: What all work waits for, if that will not end by itself.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
         rollouts: How far the rollout of each pool is; empty if the spec wants no rollouts.
@@ -404,6 +405,7 @@ class Plan:
     cost: PlanCost | None = None
     migration: MigrationProgress | None = None
     companions: CompanionPlan = field(default_factory=CompanionPlan)
+    lasting_wait: Blocked | None = None
 
     @property
     def creates(self) -> tuple[Create, ...]:

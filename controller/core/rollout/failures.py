@@ -175,11 +175,12 @@ def _failed_creations(context: PlanningContext, pool: Pool, progress: Progress) 
         and members.is_updated(wanted, one, progress.oldest)
         and members.was_created(one, progress)
         and context.topology.domain_of(one) not in outage.failing_domains(context)
-        and not _lacked_capacity(one)
+        and not lacked_capacity(one)
     ]
 
 
-def _lacked_capacity(member: Member) -> bool:
+def lacked_capacity(member: Member) -> bool:
+    """Whether a creation has failed because Azure had no capacity or quota."""
     failure = member.instance.failure
     return failure is not None and allocation_failure(failure.code) is not AllocationFailure.OTHER
 

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member, Observed
+    from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
 
@@ -148,13 +149,14 @@ def find_mismatches(
         *_unhealthy(observed, plan),
         *_unadmitted(observed, plan),
         *_left_to_person(observed, plan),
+        *_without_progress(observed, plan),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
         *_without_power_state(running),
         *_unconfirmed(observed, plan),
     )
-    return (*found, *_blocked(plan, is_explained=bool(found)))
+    return (*dict.fromkeys(found), *_blocked(plan, is_explained=bool(found)))
 
 
 def is_released(fleet: Fleet) -> bool:
@@ -233,8 +235,22 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     ]
     first = min(stuck, key=lambda one: one.stage is Stage.PENDING, default=None)
     if first and first.waits and (first.is_outstanding or first.stage is Stage.RESTING):
-        words = f"{first.instance} {disruption_notes.describe(first, observed.observed_at)}"
-        yield Mismatch(first.waits.reason.value, words, lasting=True, stalls=True)
+        yield _stall_of(first, first.waits, observed.observed_at)
+
+
+def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """Replacements for any reason that have not helped, and waits that will not end by themselves."""
+    for work in plan.disruptions:
+        if work.waits and work.waits.reason is Prevented.NO_PROGRESS:
+            yield _stall_of(work, work.waits, observed.observed_at)
+            break
+    if wait := plan.lasting_wait:
+        yield Mismatch(wait.reason.value, wait.detail, lasting=True, stalls=True)
+
+
+def _stall_of(work: Disruption, waits: Blocked, now: datetime) -> Mismatch:
+    words = f"{work.instance} {disruption_notes.describe(work, now)}"
+    return Mismatch(waits.reason.value, words, lasting=True, stalls=True)
 
 
 def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> Iterator[Mismatch]:
@@ -272,10 +288,11 @@ def is_changing(plan: Plan) -> bool:
         one.is_outstanding and (one.stage is not Stage.PENDING or one.reason in _REQUESTS)
         for one in plan.disruptions
     )
-    return bool(is_rolling or is_disrupting or _is_moving(plan))
+    return bool(is_rolling or is_disrupting or is_moving(plan))
 
 
-def _is_moving(plan: Plan) -> bool:
+def is_moving(plan: Plan) -> bool:
+    """Whether a step is planned, or Azure is carrying one out."""
     # Warm VMs do not serve, so they do not count.
     steps = any(
         not (isinstance(one, Sweep) or one.reason in {Reason.WARM_POOL, Reason.RECORD_COPIED})
@@ -291,8 +308,10 @@ def _is_moving(plan: Plan) -> bool:
 
 def will_change(plan: Plan) -> bool:
     """Whether changes continue without a person. A rollout can be paused, or new VMs do not serve."""
+    if plan.lasting_wait:
+        return False
     rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
-    if _is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
+    if is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
         return True
     if not (
         rollouts or plan.broken_successors or any(one.needs_person for one in plan.disruptions)

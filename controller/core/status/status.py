@@ -13,30 +13,27 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.budget import budget_of
-from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
+from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.phrases import counted, planned_changes, some
+from controller.core.model.phrases import counted, planned_changes
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
-from controller.core.protection.limits import is_observe_only
 from controller.core.protection.suspension import SUSPENDED_FLEET, active
 from controller.core.rollout import rollout_notes
 from controller.core.status.sla import Sla, compute_sla
 from controller.core.status.spec_match import (
-    APPROVAL_NEEDED,
     CANNOT_BE_CHANGED,
-    DRAINED,
-    INSTANCES_NEED_PERSON,
     MIGRATING,
     OUTDATED,
     find_mismatches,
-    is_changing,
     is_released,
     running_vms,
     will_change,
 )
+from controller.core.status.stalled import stalled_condition
 from controller.spec.values import Process
+from providers.moved import forward
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -54,16 +51,6 @@ CAPACITY = frozenset(
     {Prevented.NO_CAPACITY, Prevented.NOT_OFFERED, Prevented.SPREAD, Prevented.PROBING}
 )
 """Obstacles that end when Azure has capacity again."""
-_PASSING = frozenset(
-    {
-        Prevented.AVAILABILITY,
-        Prevented.OPEN_SERIAL,
-        Prevented.MAX_DELETE,
-        Prevented.NOT_ADMITTED,
-        Prevented.BUSY,
-    }
-)
-"""Obstacles that end without a person, at an unknown time."""
 _LOCKS = frozenset(
     {Prevented.LOCKED, Prevented.LOCKS_UNREADABLE, Prevented.HELD, Prevented.PROTECTED}
 )
@@ -80,16 +67,6 @@ _FREEZES = frozenset(
         Prevented.TOMBSTONE_HOLD,
     }
 )
-
-
-ROLLOUT_STUCK = "RolloutStuck"
-"""A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
-
-_STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
-"""Causes of a pause that have a remedy of their own."""
-
-REPLACEMENT_STUCK = "ReplacementStuck"
-"""A new VM has not served for long, so the VM that it should replace is kept."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,7 +141,7 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
     written, fleet = fleet, with_counts(as_it_exists(fleet, observed.scale_set), observed)
     running = running_vms(fleet, observed, plan)
     mismatches = find_mismatches(written, observed, plan, running)
-    stalled, unavailable = _stalled(fleet, plan, mismatches), plan.companions.unavailable
+    stalled, unavailable = stalled_condition(fleet, plan, mismatches), plan.companions.unavailable
     return Status(
         fleet=fleet.title,
         desired=plan.desired,
@@ -276,61 +253,6 @@ def _between_replacements(plan: Plan) -> str:
     return "" if plan.leaving is None else "the scale set records the work on VMs"
 
 
-def _stalled(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
-    if is_observe_only(fleet):
-        # A suspended or released fleet must not change, and its owner may have stopped VMs or started another controller.
-        words = "the spec asks for no changes"
-        return Condition("Stalled", ConditionStatus.FALSE, OBSERVE_ONLY, words)
-    if plan.approval is not None and plan.awaits_approval:
-        words = f"waiting for approval: {plan.approval.why}"
-        return Condition("Stalled", ConditionStatus.TRUE, APPROVAL_NEEDED, words)
-    lasting = [one for one in plan.obstacles if one.until is None and one.reason not in _PASSING]
-    if lasting and not plan.steps:
-        first = lasting[0]
-        return Condition("Stalled", ConditionStatus.TRUE, first.reason.value, _with_subject(first))
-    return _stalled_by_vms(plan, mismatches)
-
-
-def _with_subject(one: Blocked) -> str:
-    """Return the words of an obstacle, after the name of its VM if they cannot be understood without it."""
-    is_about_vm = one.reason is Prevented.CANNOT_DEALLOCATE or "it" in one.detail.split()
-    needs_name = one.instance and is_about_vm and one.instance not in one.detail
-    return f"{one.instance}: {one.detail}" if needs_name else one.detail
-
-
-def _stalled_by_vms(plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
-    """The condition Stalled of a fleet in which no change is blocked."""
-    if stuck := next((one for one in plan.rollouts if one.stuck), None):
-        is_overdue = any(
-            one.waits and one.waits.reason is Prevented.DRAIN_STUCK for one in plan.disruptions
-        )
-        reason = _STUCK_CAUSES.get(
-            stuck.cause, Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
-        )
-        return Condition("Stalled", ConditionStatus.TRUE, reason, rollout_notes.describe_all(plan))
-    if found := next(
-        (one for one in mismatches if one.stalls or (one.reason == ROLLED_BACK and one.lasting)),
-        None,
-    ):
-        return Condition("Stalled", ConditionStatus.TRUE, found.reason, found.message)
-    if plan.broken_successors:
-        verb = "does" if len(plan.broken_successors) == 1 else "do"
-        words = (
-            f"a replacement cannot be completed: {some(plan.broken_successors)} {verb} not serve"
-        )
-        return Condition("Stalled", ConditionStatus.TRUE, REPLACEMENT_STUCK, words)
-    stopped = [
-        one for one in mismatches if one.lasting and one.reason in {*INSTANCES_NEED_PERSON, DRAINED}
-    ]
-    if stopped and not (is_changing(plan) and will_change(plan)):
-        words = "; ".join(one.message for one in stopped)
-        return Condition("Stalled", ConditionStatus.TRUE, stopped[0].reason, words)
-    words = "no change waits for manual action"
-    if any(one.held and not one.is_rolled_back for one in plan.rollouts):
-        words = "the rollout was stopped on purpose"
-    return Condition("Stalled", ConditionStatus.FALSE, "Moving", words)
-
-
 def _spread(fleet: Fleet, observed: Observed, plan: Plan) -> Condition:
     spread = plan.spread
     if spread.domain not in {ZONE, FAULT_DOMAIN}:
@@ -374,3 +296,7 @@ def _blocked_by(
         return Condition(name, ConditionStatus.FALSE, "Clear", otherwise)
     more = f" (and {len(found) - 1} more)" if len(found) > 1 else ""
     return Condition(name, ConditionStatus.TRUE, found[0].reason.value, found[0].detail + more)
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name
+    __getattr__ = forward(__name__)

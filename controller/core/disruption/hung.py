@@ -1,0 +1,97 @@
+"""A VM whose repair is due waits for no job and no hook, whichever reason has marked it.
+
+A drain hook may itself make the probe fail while a job goes on. So a VM that fails after its drain began counts as hung only if
+it was seen to serve after the hooks had acted. The scale set records that, because a new process could not tell.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import repair
+from controller.core.disruption.candidate import Effect
+from controller.core.disruption.pace import read_pace
+from controller.core.model.availability import Answer
+from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.model.serials import serial_of
+from controller.core.protection import suspension
+from controller.spec.values import Action, Process
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.hooks import HookAnswer
+    from controller.core.model.observed import Member
+
+_PROBE_DELAY = timedelta(minutes=2)
+"""If a hook makes the probe fail, Azure shows that within this time."""
+_BEFORE = timedelta(minutes=1)
+"""The recorded start of a drain is up to this much too late."""
+
+
+@once_per_context
+def hung_vms(context: PlanningContext) -> frozenset[str]:
+    """Return the VMs on which repair would act now if they had no other reason."""
+    if context.fleet.drain is None or suspension.active(context.fleet, Process.REPAIR, context.now):
+        return frozenset()
+    due = (found.member for found in repair.find_unhealthy(context) if found.effect is Effect.NONE)
+    down = (member for member in due if context.health[member.name] is Answer.NO)
+    return frozenset(member.name for member in down if not _may_be_due_to_hook(context, member))
+
+
+def failed_before_drain(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM that does not serve was already so before its drain began."""
+    record = context.disruption_records.get(member.name)
+    started = record.drained_at if record and record.drained_at else context.now
+    return context.health[member.name] is Answer.NO and context.since(member) <= started - _BEFORE
+
+
+def _may_be_due_to_hook(context: PlanningContext, member: Member) -> bool:
+    if not _is_closed_by_hooks(context, member) or failed_before_drain(context, member):
+        return False
+    return serial_of(member.name) not in read_pace(context.observed).served_closed
+
+
+def _is_closed_by_hooks(context: PlanningContext, member: Member) -> bool:
+    drain, record = context.fleet.drain, context.disruption_records.get(member.name)
+    return bool(drain and drain.hooks and record and record.drained_at)
+
+
+def served_closed(context: PlanningContext, stored: tuple[int, ...]) -> tuple[int, ...]:
+    """Return the serial numbers of the VMs in a drain whose probe the hooks have not made fail."""
+    if context.fleet.repair is None or not context.disruption_records:
+        return ()
+    own = (member for member in context.by_phase.active if not member.adopted)
+    closed = (member for member in own if _is_closed_by_hooks(context, member))
+    return tuple(
+        serial
+        for member in closed
+        if (serial := serial_of(member.name))
+        and _has_served(context, member, was_recorded=serial in stored)
+    )
+
+
+def _has_served(context: PlanningContext, member: Member, *, was_recorded: bool) -> bool:
+    record = context.disruption_records[member.name]
+    if record.acted_at or record.action is Action.DRAIN:
+        return False
+    answers = [
+        answer
+        for answer in context.memory.hook_answers
+        if answer.call.member == member.name and answer.call.phase is HookPhase.DRAIN
+    ]
+    if context.health[member.name] is not Answer.YES or not answers:
+        return was_recorded
+    is_settled = (
+        not record.is_provisional
+        and (record.drained_at or context.now) + _PROBE_DELAY <= context.now
+    )
+    return is_settled and all(_has_acted(context, answer) for answer in answers)
+
+
+def _has_acted(context: PlanningContext, answer: HookAnswer) -> bool:
+    """Whether a hook waits for the job, or was done so long ago that the probe would show it."""
+    if answer.done_since:
+        return answer.done_since + _PROBE_DELAY <= context.now
+    return answer.result is HookResult.PENDING

@@ -1,0 +1,121 @@
+"""Finds work that waits and will not continue by itself: for availability, for a promise of the spec, or for other work.
+
+No circle is searched for. If work is outstanding, nothing is in progress and no wait has an end, then there is one.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.disruption.disruption_records import is_busy
+from controller.core.disruption.pace import read_pace
+from controller.core.model.availability import Answer
+from controller.core.model.disruptions import Stage
+from controller.core.model.hooks import HookPhase
+from controller.core.model.phrases import some
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.protection.disruption_blockers import is_off_on_purpose
+from controller.core.rollout.failures import progress_deadline
+from controller.core.rollout.rollout_notes import WAITING
+from controller.core.status.spec_match import is_moving, will_change
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Plan
+
+_FOR_PROMISES: frozenset[Prevented] = frozenset()
+_FOR_VMS = frozenset({Prevented.AVAILABILITY, Prevented.QUORUM})
+_FOR_WORK = frozenset({Prevented.BUDGET, Prevented.OTHER_ZONE, Prevented.ROLLOUT_STEP})
+_WITHIN_FLEET = _FOR_PROMISES | _FOR_VMS | _FOR_WORK
+"""Waits that only a change of the fleet itself can end."""
+
+
+def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
+    """Return the wait that keeps a fleet from its spec, with what is missing; None while it may end by itself."""
+    waits = list(_waits(plan))
+    if not waits or _is_in_progress(plan) or _is_explained(plan):
+        return None
+    missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
+    if any(end > context.now for end in _ends(context, plan, missing)):
+        return None
+    if promise := next((wait for wait in waits if wait.reason in _FOR_PROMISES), None):
+        return replace(promise, detail=_with_name(promise))
+    for_vms = next((wait for wait in waits if wait.reason in _FOR_VMS), None)
+    causes = list(_causes(context, plan, missing))
+    if for_vms and causes and not _waits_for_work(plan, missing):
+        return replace(for_vms, detail="; ".join((_with_name(for_vms), *causes)))
+    first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
+    words = "; ".join((*map(_with_name, first_of_each), *causes))
+    return Blocked(Prevented.DEADLOCK, f"all work waits for other work of this fleet: {words}")
+
+
+def _waits(plan: Plan) -> Iterator[Blocked]:
+    """Yield what work waits for within the fleet, each with its VM. Work that has begun comes first."""
+    for work in sorted(plan.disruptions, key=lambda work: work.stage is Stage.PENDING):
+        waits = work.waits
+        # Expiry and the like can wait for their turn, but no turn ends a wait for a promise.
+        if waits and waits.reason in (_WITHIN_FLEET if work.is_outstanding else _FOR_PROMISES):
+            yield replace(waits, instance=work.instance)
+    yield from (blocked for blocked in plan.obstacles if blocked.reason in _WITHIN_FLEET)
+
+
+def _is_in_progress(plan: Plan) -> bool:
+    awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
+    is_unsettled = plan.undecided or plan.unsettled or plan.rollout is not None
+    in_flight = any(work.is_in_flight for work in plan.disruptions)
+    return bool(is_moving(plan) or in_flight or awaits_gate or is_unsettled)
+
+
+def _is_explained(plan: Plan) -> bool:
+    """Whether the work has stopped for a reason that is reported already, such as a pause or a drain that is stuck."""
+    needs_person = any(work.needs_person and work.is_outstanding for work in plan.disruptions)
+    is_queued = any(rollout.state == WAITING for rollout in plan.rollouts)
+    return needs_person or is_queued or plan.awaits_approval or not will_change(plan)
+
+
+def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
+    """Yield the times before which the fleet may go on by itself.
+
+    The next attempt at a creation that Azure has refused is none: there is always another one.
+    """
+    retries = {blocked.until for blocked in plan.blocked if blocked.instance is None}
+    retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PROMISES}
+    ends = (*plan.continues_at, *(blocked.until for blocked in plan.obstacles))
+    yield from (end for end in ends if end and end not in retries)
+    yield from (
+        streak.changed_at + PROGRESS_DEADLINE for streak in read_pace(context.observed).streaks
+    )
+    for member in missing:
+        found = context.availability[member.name]
+        if is_off_on_purpose(context, member):
+            continue
+        if found.since or found.is_starting or is_busy(member.instance):
+            yield context.since(member) + PROGRESS_DEADLINE
+        if not found.is_available and member.instance.created_at:
+            yield member.instance.created_at + progress_deadline(context.fleet)
+
+
+def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:
+    """Whether a VM that is not available would be repaired or replaced if other work ended."""
+    names = {member.name for member in missing}
+    return any(wait.instance in names and wait.reason is Prevented.BUDGET for wait in _waits(plan))
+
+
+def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[str]:
+    """Say which VMs are not available, and why no other is created."""
+    if missing:
+        names = some([member.name for member in missing])
+        cause = context.availability[missing[0].name].cause or "it is out of service"
+        yield f"not available: {names} ({cause}); start, repair or replace what is missing"
+    if refusal := next((blocked for blocked in plan.obstacles if blocked.instance is None), None):
+        yield f"no VM can be created: {refusal.detail}"
+
+
+def _with_name(wait: Blocked) -> str:
+    return f"{wait.instance} waits: {wait.detail}" if wait.instance else wait.detail

@@ -1,0 +1,107 @@
+"""The condition ``Stalled``: the first of all reasons for which a fleet makes no progress without a person."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
+from controller.core.model.phrases import some
+from controller.core.model.reasons import Prevented
+from controller.core.protection.limits import is_observe_only
+from controller.core.rollout import rollout_notes
+from controller.core.status.spec_match import (
+    APPROVAL_NEEDED,
+    DRAINED,
+    INSTANCES_NEED_PERSON,
+    is_changing,
+    will_change,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.core.model.reasons import Blocked
+    from controller.core.model.steps import Plan
+    from controller.core.status.spec_match import Mismatch
+    from controller.spec.values import Fleet
+
+_PASSING = frozenset(
+    {
+        Prevented.AVAILABILITY,
+        Prevented.OPEN_SERIAL,
+        Prevented.MAX_DELETE,
+        Prevented.NOT_ADMITTED,
+        Prevented.BUSY,
+    }
+)
+"""Obstacles that end without a person, at an unknown time."""
+
+ROLLOUT_STUCK = "RolloutStuck"
+"""A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
+
+_STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
+"""Causes of a pause that have a remedy of their own."""
+
+REPLACEMENT_STUCK = "ReplacementStuck"
+"""A new VM has not served for long, so the VM that it should replace is kept."""
+
+
+def stalled_condition(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
+    """Return whether a fleet is stalled, and why."""
+    if is_observe_only(fleet):
+        # A suspended or released fleet must not change, and its owner may have stopped VMs or started another controller.
+        words = "the spec asks for no changes"
+        return Condition("Stalled", ConditionStatus.FALSE, OBSERVE_ONLY, words)
+    for reason, words in _stalls(plan, mismatches):
+        return Condition("Stalled", ConditionStatus.TRUE, reason, words)
+    words = "no change waits for manual action"
+    if any(rollout.held and not rollout.is_rolled_back for rollout in plan.rollouts):
+        words = "the rollout was stopped on purpose"
+    return Condition("Stalled", ConditionStatus.FALSE, "Moving", words)
+
+
+def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, str]]:
+    """Yield each reason with its message. A cause comes before what follows from it."""
+    if plan.approval is not None and plan.awaits_approval:
+        yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
+    for blocked in () if plan.steps else plan.obstacles:
+        if blocked.until is None and blocked.reason not in _PASSING:
+            yield blocked.reason.value, _with_subject(blocked)
+    stalling = [
+        (found.reason, found.message)
+        for found in mismatches
+        if found.stalls or (found.reason == ROLLED_BACK and found.lasting)
+    ]
+    yield from (stall for stall in stalling if stall[0] == Prevented.NO_PROGRESS)
+    yield from _stuck_rollouts(plan)
+    yield from stalling
+    if broken := plan.broken_successors:
+        verb = "does" if len(broken) == 1 else "do"
+        yield (
+            REPLACEMENT_STUCK,
+            f"a replacement cannot be completed: {some(broken)} {verb} not serve",
+        )
+    stopped = [
+        found
+        for found in mismatches
+        if found.lasting and found.reason in {*INSTANCES_NEED_PERSON, DRAINED}
+    ]
+    if stopped and not (is_changing(plan) and will_change(plan)):
+        yield stopped[0].reason, "; ".join(found.message for found in stopped)
+
+
+def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
+    is_overdue = any(
+        work.waits and work.waits.reason is Prevented.DRAIN_STUCK for work in plan.disruptions
+    )
+    usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
+    for rollout in plan.rollouts:
+        if rollout.stuck:
+            yield _STUCK_CAUSES.get(rollout.cause, usual), rollout_notes.describe_all(plan)
+
+
+def _with_subject(blocked: Blocked) -> str:
+    """Return the words of an obstacle, after the name of its VM if they cannot be understood without it."""
+    is_about_vm = blocked.reason is Prevented.CANNOT_DEALLOCATE or "it" in blocked.detail.split()
+    needs_name = blocked.instance and is_about_vm and blocked.instance not in blocked.detail
+    return f"{blocked.instance}: {blocked.detail}" if needs_name else blocked.detail

@@ -1,0 +1,136 @@
+"""Replacements that do not help stop for a while, and waits that last are reported."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import Any
+
+import pytest
+
+from controller.core.model.tags import DISRUPTIONS
+from controller.spec.values import Action
+from providers.base import PowerOperation, Priority
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    CapacityLimit,
+    CreationFault,
+    CreationOutcome,
+)
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
+
+pytestmark = pytest.mark.slow
+
+REPLACE = {"actions": ["Replace"], "graceMinutes": 1}
+
+
+def with_bad_image(**spec: Any) -> RunningFleet:
+    """Six good VMs whose spec has an image that never works, and of which the first has just become unhealthy."""
+    web = RunningFleet(**{"replicas": 6, "repair": REPLACE} | spec)
+    web.scenario(bad_templates=(BadTemplate(image=NEW),))
+    web.edit(image=NEW)
+    web.region.make_unhealthy(vm(1))
+    return web
+
+
+def from_cron(web: RunningFleet, hours: int, every: int = 10) -> None:
+    """Make single passes, each in a new process."""
+    for _ in range(hours * 60 // every):
+        web.skip(every)
+        web.new_process()
+        web.one_pass()
+
+
+@pytest.mark.parametrize(
+    "spec", [{}, {"update": {"type": "OnDelete", "maxSurge": 0, "maxUnavailable": 1}}]
+)
+def test_repair_waits_longer_each_time(spec: dict[str, Any]) -> None:
+    """After three replacements in vain, single passes wait two hours and then four, also if VMs are deleted first."""
+    web = with_bad_image(**spec)
+    from_cron(web, hours=12)
+    gaps = [int(b.minute - a.minute) // 60 for a, b in pairwise(web.sent("create"))]
+    assert (gaps, web.stalled) == ([1, 1, 2, 4], "NoProgress")
+
+
+def test_what_does_not_wait() -> None:
+    """During the wait a request is carried out and a missing VM is created, and an edit ends it."""
+    web = with_bad_image()
+    web.until(lambda: web.stalled == "NoProgress", minutes=200)
+    web.forget()
+    web.ask(vm(9))
+    web.until(lambda: web.names("delete") == [vm(9)], minutes=10)
+    web.region.delete_one(web.fleet.ref, vm(2))
+    web.until(lambda: len(web.sent("create")) == 2, minutes=10)
+    web.run(65)
+    assert (len(web.sent("create")), web.stalled) == (2, "NoProgress")
+    web.edit(image=OLD)
+    web.converge(20)
+
+
+def test_repairs_that_help_never_wait() -> None:
+    """Five VMs that fail one after the other are all replaced at once, and the record of that ends."""
+    web = RunningFleet(replicas=6, repair=REPLACE)
+    for serial in range(1, 6):
+        web.region.make_unhealthy(vm(serial))
+        web.converge(15)
+    web.skip(7 * 60)
+    web.converge(5)
+    assert DISRUPTIONS not in web.tags
+
+
+def test_spot_return_that_is_evicted_again() -> None:
+    """If each Spot VM that replaces a Regular one is soon evicted, the fourth return waits."""
+    spot = {"evictionPolicy": "Delete", "fallbackToRegular": True}
+    web = RunningFleet(spot=spot, rebalance={"cooldownMinutes": 15})
+    for _ in range(4):
+        web.until(lambda: {one.priority for one in web.vms.values()} == {Priority.SPOT})
+        web.converge()
+        web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+        web.evict(max(web.vms))
+        web.until(lambda: Priority.REGULAR in {one.priority for one in web.vms.values()})
+        web.scenario(capacity=())
+    web.run(90)
+    assert (web.stalled, len(web.serving)) == ("NoProgress", 3)
+
+
+def test_successors_that_never_start() -> None:
+    """An expired VM whose successors all fail to start is kept, and no further one is created for two hours."""
+    web = RunningFleet(update={"type": "OnDelete", "expireAfterDays": 1})
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=99),))
+    web.skip(25 * 60)
+    web.until(lambda: web.stalled == "NoProgress", minutes=200)
+    web.run(100)
+    assert (len(web.sent("create")), web.serving) == (3, {vm(1), vm(2), vm(3)})
+
+
+def test_scale_out_in_a_rollout() -> None:
+    """VMs that a scale-out creates with the last proven template are no failed successors."""
+    web = RunningFleet(replicas=1, update=quick(bake=10))
+    web.edit(image=NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit(replicas=6)
+    web.converge(100)
+    assert web.images == {NEW: 6}
+
+
+def test_wait_for_a_vm_that_stays_down() -> None:
+    """A restart that waits for an unhealthy VM is stalled only after ten minutes, names that VM, and goes on with it."""
+    web = RunningFleet(replicas=2)
+    web.by_hand(vm(2), PowerOperation.POWER_OFF)
+    web.run(2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(5)
+    assert web.stalled is None
+    web.run(20)
+    assert (web.stalled, f"not available: {vm(2)}" in web.said) == ("Availability", True)
+    web.missing = 1
+    web.by_hand(vm(2), PowerOperation.START)
+    web.converge(15)
+
+
+def test_wait_for_a_successor_without_capacity() -> None:
+    """A replacement whose successor is refused again and again is stalled, and says why."""
+    web = RunningFleet(update={"maxUnavailable": 0})
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.ask(vm(1))
+    web.until(lambda: web.stalled, minutes=40)
+    assert (web.stalled, "no VM can be created" in web.said) == ("Availability", True)

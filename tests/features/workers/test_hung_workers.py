@@ -1,0 +1,64 @@
+"""Repair does not wait for the job of a worker that hangs, whichever reason has marked it first."""
+
+from __future__ import annotations
+
+import pytest
+
+from controller.spec.values import Action
+from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.worker_fleet import WorkerFleet
+
+pytestmark = pytest.mark.slow
+
+WORK = ["rollout", "scale-in", "operation", "request"]
+
+
+def closed_for(work: str) -> tuple[WorkerFleet, str]:
+    """Six busy workers with repair, and the one that was just closed for some work."""
+    drain = {"hooks": ["runner"], "timeoutMinutes": 240}
+    web = WorkerFleet(replicas=6, update=quick(), repair={"graceMinutes": 3}, drain=drain)
+    web.jobs, web.missing = dict.fromkeys(web.vms, 1), 1
+    if work == "rollout":
+        web.edit(image=NEW)
+    elif work == "scale-in":
+        web.edit(replicas=5, scaleIn={"idleFirst": "jobs", "remove": [vm(1)]})
+    elif work == "operation":
+        web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    else:
+        web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.closed)
+    (name,) = web.closed
+    return web, name
+
+
+@pytest.mark.parametrize("work", WORK)
+def test_vm_hangs_during_its_drain(work: str) -> None:
+    """A closed VM that has served since and then hangs loses its job after the grace period, also with a new process."""
+    web, name = closed_for(work)
+    web.run(6)
+    web.region.make_unhealthy(name)
+    web.new_process()
+    web.run(2)
+    web.given_up = {name}
+    web.until(lambda: web.sent("delete", "restart"), minutes=10)
+    assert web.names("delete", "restart") == [name]
+
+
+@pytest.mark.parametrize("work", WORK[:2])
+def test_hook_makes_the_probe_fail(work: str) -> None:
+    """A VM that fails its probe as soon as it is closed keeps its job, also with a new process."""
+    web, name = closed_for(work)
+    web.region.make_unhealthy(name)
+    web.run(8)
+    web.new_process()
+    web.run(8)
+    assert web.sent("delete", "restart") == []
+
+
+def test_other_vm_hangs_in_a_rollout() -> None:
+    """While one VM ends its job for a rollout, another one that hangs is restarted or replaced."""
+    web, name = closed_for("rollout")
+    web.given_up = {vm(6)}
+    web.region.make_unhealthy(vm(6))
+    web.until(lambda: web.sent("delete", "restart"), minutes=15)
+    assert (web.names("delete", "restart"), name in web.vms) == ([vm(6)], True)
