@@ -436,7 +436,7 @@ def _unconfirmed(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     for cause, names in by_cause.items():
         lasting = overdue.issuperset(names)
         # A rollout would wait for such a source without end.
-        stalls = lasting and plan.not_available[names[0]].is_unheard and not _is_moving(plan)
+        stalls = lasting and plan.not_available[names[0]].is_unheard and not is_moving(plan)
         yield Mismatch(
             AVAILABILITY_UNKNOWN, f"{some(names)}: {cause}", lasting, unknown=True, stalls=stalls
         )
