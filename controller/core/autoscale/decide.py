@@ -41,17 +41,16 @@ def decide(
     if rules.is_fixed and is_edited:
         return _as_edited(rules, state, members)
     state = _brought_up_to_date(rules, state, now, is_edited=is_edited)
-    stuck = 0 if members.meltdown else members.stuck
-    question = Question(rules, state, stuck, now, members.meltdown)
+    question = Question(rules, state, members, now)
     needs = tuple(need_of(one, samples.get(one.name, _UNREAD), question) for one in rules.metrics)
     coming = schedules.occurrences(rules.schedules, now, state.startup.lead)
     schedule = schedules.in_force(coming, now)
     minimum = _minimum(rules, state, needs, schedule)
-    choice = _choose(minimum, needs, samples, members, question)
+    choice = _choose(minimum, needs, samples, question)
     wanted = max(minimum.replicas, _highest_wish(needs))
     if state.override is not None and not state.override.is_minimum:
         wanted = state.override.replicas
-    limited = _within_limits(choice, wanted, question, members)
+    limited = _within_limits(choice, wanted, question)
     off = off_hours.in_force(rules, state, now) if rules.off_hours else None
     limited = _in_off_hours(limited, off, schedule, state, members) if off else limited
     count, names = limited.replicas, {one.name for one in coming}
@@ -63,7 +62,7 @@ def decide(
         source=limited.source,
         wanted=wanted if limited.cause is Cause.MAXIMUM else count,
         minimum=min(minimum.replicas, count) if off else minimum.replicas,
-        stuck=question.stuck,
+        stuck=members.stuck,
         needs=needs,
         wait=limited.wait,
         schedule=schedule,
@@ -124,11 +123,7 @@ def _highest_wish(needs: Sequence[Need]) -> int:
 
 
 def _choose(
-    minimum: _Choice,
-    needs: Sequence[Need],
-    samples: Mapping[str, Series],
-    members: Members,
-    question: Question,
+    minimum: _Choice, needs: Sequence[Need], samples: Mapping[str, Series], question: Question
 ) -> _Choice:
     """Return the count before the limits of the spec."""
     state = question.state
@@ -140,8 +135,8 @@ def _choose(
     if top is not None and (top.wish or 0) > minimum.replicas:
         needed = _Choice(top.wish or 0, Cause.METRIC, top.name)
     if needed.replicas < current:
-        return _scale_in(needed, needs, samples, members, question)
-    capacity = (current - question.stuck) * (1 + TOLERANCE)
+        return _scale_in(needed, needs, samples, question)
+    capacity = (current - question.members.stuck) * (1 + TOLERANCE)
     is_short = any((one.expected or 0) > capacity * one.target for one in needs)
     if needed.replicas == current or minimum.replicas > current or is_short:
         return needed
@@ -149,16 +144,12 @@ def _choose(
 
 
 def _scale_in(
-    needed: _Choice,
-    needs: Sequence[Need],
-    samples: Mapping[str, Series],
-    members: Members,
-    question: Question,
+    needed: _Choice, needs: Sequence[Need], samples: Mapping[str, Series], question: Question
 ) -> _Choice:
     current = question.state.count
-    if wait := scale_in.obstacle(needs, members):
+    if wait := scale_in.obstacle(needs, question.members):
         return _Choice(current, Cause.KEPT, wait=wait)
-    lowest, wait = scale_in.lowest_count(needs, samples, question, members.existing)
+    lowest, wait = scale_in.lowest_count(needs, samples, question)
     choice = needed if needed.replicas >= lowest else _Choice(lowest, Cause.KEPT, wait=wait)
     # Small steps towards a minimum are taken, or it would never be reached.
     removed = current - choice.replicas
@@ -170,8 +161,8 @@ def _scale_in(
     return choice
 
 
-def _within_limits(choice: _Choice, wanted: int, question: Question, members: Members) -> _Choice:
-    rules, current = question.rules, question.state.count
+def _within_limits(choice: _Choice, wanted: int, question: Question) -> _Choice:
+    rules, members, current = question.rules, question.members, question.state.count
     if not rules.is_fixed:
         if choice.replicas > rules.max_replicas or wanted > choice.replicas == rules.max_replicas:
             choice = _Choice(rules.max_replicas, Cause.MAXIMUM, choice.source)

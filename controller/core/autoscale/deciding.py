@@ -12,12 +12,10 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.autoscale import counts
 from controller.core.autoscale.decide import decide
+from controller.core.autoscale.members import members_of
 from controller.core.autoscale.replicas import KEPT_STARTUPS, parse_counts
-from controller.core.disruption import marking
-from controller.core.model.autoscale import Members, State
+from controller.core.model.autoscale import State
 from controller.core.model.availability import CREATION_TIMEOUT, Answer, Phase, classify
-from controller.core.model.reasons import Reason
-from controller.core.protection import limits
 from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import Autoscale
 
@@ -34,8 +32,6 @@ if TYPE_CHECKING:
 
 SamplesOf: TypeAlias = "Callable[[Pool], Mapping[str, Series]]"
 """Returns the samples of a pool by the name of the metric."""
-
-_LEAVING_SERVICE = frozenset({Reason.SCALE_IN, Reason.DRAIN_ENDED})
 
 _CLOCK_DIFFERENCE = timedelta(minutes=1)
 _LONGEST_GAP = timedelta(minutes=6)
@@ -56,6 +52,7 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
     fleet, observed = context.fleet, context.observed
     entries, existing = counts.read_counts(fleet, observed), counts.count_members(fleet, observed)
     remembered = after_observation(context)
+    starting = {name for name, _ in remembered.starting}
     decisions: dict[str, Decision] = {}
     for pool in (one for one in fleet.pools if one.name in entries):
         if pool.autoscale and samples_of is None:
@@ -66,7 +63,7 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
             pool.autoscale or Autoscale.fixed(counts.as_written(pool).count),
             samples_of(pool) if samples_of and pool.autoscale else {},
             entry.state,
-            _members(context, pool, existing[pool.name], remembered),
+            members_of(context, pool, existing[pool.name], entry.highest, starting),
             context.now,
         )
         # The plan records a lowered maximum when its deletions are approved.
@@ -97,32 +94,6 @@ def _with_startups(
         return entry, remembered
     others = tuple(one for one in remembered.startups if one[0] != pool.name)
     return entry.with_startups(own), replace(remembered, startups=others)
-
-
-def _members(
-    context: PlanningContext, pool: Pool, existing: int, remembered: ScalingMemory
-) -> Members:
-    fleet, selection = context.fleet, marking.select(context)
-    excused = {name for name, _ in remembered.starting} | context.lost
-    if not fleet.is_frozen:
-        excused.update(one.member.name for one in selection.new)
-    excused.update(one.member.name for one in selection.active if not one.record.is_by_person)
-    excused.update(
-        name
-        for name, record in context.disruption_records.items()
-        if record.reason in _LEAVING_SERVICE
-    )
-    members = context.members_of(pool, context.by_phase.active)
-    stuck = sum(
-        context.serving[one.name] is Answer.NO and one.name not in excused for one in members
-    )
-    is_meltdown = limits.is_meltdown(fleet, context.by_phase)
-    return Members(
-        existing=existing,
-        stuck=stuck,
-        meltdown=is_meltdown and not limits.overridden(fleet.limits, "meltdown", context.now),
-        frozen=fleet.is_frozen,
-    )
 
 
 def after_observation(context: PlanningContext) -> ScalingMemory:

@@ -27,7 +27,7 @@ class Cause(StrEnum):
 
 
 class Need(NamedTuple):
-    """What one metric needs: ``wish`` is ``expected / target``, rounded up, plus the members that are stuck.
+    """What one metric needs: ``wish`` is ``expected / target``, rounded up, plus ``added`` for members that are stuck.
 
     ``expected`` is ``demand`` with the growth that is expected until new members serve, or ``learned`` (from past weeks) if that is
     higher. If the metric cannot be used, ``missing`` says why, and the numbers are None. ``is_pending``: it is too
@@ -43,6 +43,7 @@ class Need(NamedTuple):
     wish: int | None = None
     missing: str = ""
     is_pending: bool = False
+    added: int = 0
 
 
 class Occurrence(NamedTuple):
@@ -140,7 +141,7 @@ class Decision:
         amount = _amount(need.expected or 0)
         if amount != _amount(need.demand or 0):
             amount = f"{_amount(need.demand or 0)} now, expected {amount}"
-        stuck = f", plus {self.stuck} not serving" if self.stuck and need.wish else ""
+        stuck = f", plus {need.added} not serving" if need.added else ""
         return f"{need.name} needs {need.wish} ({amount} / {_amount(need.target)}{stuck})"
 
 

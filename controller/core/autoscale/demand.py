@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from datetime import datetime
 
-    from controller.core.model.autoscale import Startup, State
+    from controller.core.model.autoscale import Members, Startup, State
     from controller.core.model.metric_samples import Sample, Series
     from controller.spec.values import Autoscale, MetricTarget
 
@@ -25,6 +25,8 @@ TOLERANCE = 0.10
 OUTLIER = 10
 CONFIRMATION = timedelta(minutes=1)
 """How long a value that is ``OUTLIER`` times higher than all before must last until it is believed."""
+_USUAL_ZONES = 3
+"""A pool that is not spread gets the share of one that has this many zones."""
 _MOST = 1_000_000
 """More members than any pool can have. Larger quotients may be infinite."""
 _LARGEST = math.nextafter(math.inf, 0)
@@ -36,9 +38,8 @@ class Question(NamedTuple):
 
     rules: Autoscale
     state: State
-    stuck: int
+    members: Members
     now: datetime
-    is_meltdown: bool = False
 
 
 def samples_needed(rules: Autoscale, startup: Startup, max_age: timedelta) -> timedelta:
@@ -53,7 +54,7 @@ def members_for(demand: float, target: float, stuck: int) -> int:
 
 def need_of(metric: MetricTarget, series: Series, question: Question) -> Need:
     """Return what a metric needs now, or why it cannot be used."""
-    rules, state, stuck, now, is_meltdown = question
+    rules, state, members, now = question
     name, target = metric.name, metric.target_per_member
     if not series.samples:
         is_early = series.started is not None and now - series.started <= series.max_age
@@ -63,21 +64,52 @@ def need_of(metric: MetricTarget, series: Series, question: Question) -> Need:
     if fault := _lateness(newest, series, now) or newest.fault:
         return Need(name, target, newest, missing=fault)
     if newest.serving == 0 and state.count:
-        is_starting = not (stuck or is_meltdown)
+        is_starting = not (members.stuck or members.meltdown)
         return Need(name, target, newest, missing="no member serves", is_pending=is_starting)
     if _is_outlier(series, max(1, state.count) * target):
         why = f"its value is {OUTLIER} times higher than before, and not confirmed yet"
         return Need(name, target, newest, missing=why, is_pending=True)
-    expected = newest.total
-    if rules.algorithm is Algorithm.LOOK_AHEAD:
-        expected = expected_demand(series, target, rules.stabilization, state.startup)
-        expected = min(expected, _LARGEST)
+    demand, expected = _demand(series, target, question)
     learned = None
     if series.history:
-        learned = learned_demand(series.history, history_spans(rules, state.startup, now))
+        spans = history_spans(rules, state.startup, now)
+        learned = learned_demand(series.history, spans, _wanted(question))
         expected = max(expected, learned or 0)
-    wish = members_for(expected, target, stuck)
-    return Need(name, target, newest, newest.total, expected, learned, wish)
+    needed = members_for(expected, target, 0)
+    added = _added(max(needed, rules.min_replicas), members) if needed else 0
+    return Need(name, target, newest, demand, expected, learned, needed + added, added=added)
+
+
+def _wanted(question: Question) -> int:
+    """Return how many members would serve if nothing was being replaced."""
+    return max(0, question.state.count - question.members.stuck)
+
+
+def _demand(series: Series, target: float, question: Question) -> tuple[float, float]:
+    """Return the present and the expected demand."""
+    rules, state, members, _ = question
+    newest = series.samples[-1]
+    serving = newest.serving or 0
+    # VMs that a scale-in has not deleted yet are no surge: demand that returns keeps them.
+    regular = max(_wanted(question), members.highest - members.stuck)
+    is_overloaded = newest.total > serving * target * (1 + TOLERANCE)
+    if serving > regular and not is_overloaded:
+        # With a metric such as memory, each surge VM adds to the total, and would ask for another VM and more surge.
+        without_surge = newest.total / serving * regular
+        return without_surge, without_surge
+    if rules.algorithm is Algorithm.HPA:
+        return newest.total, newest.total
+    expected = expected_demand(series, target, rules.stabilization, state.startup)
+    return newest.total, min(expected, _LARGEST)
+
+
+def _added(needed: int, members: Members) -> int:
+    """Return how many VMs are added for stuck ones: at most one zone's share, because new VMs may fail for the same reason.
+
+    The share is that of the ``needed`` VMs, so that it does not grow with those that are added. A lost zone may have had more.
+    """
+    even_share = math.ceil(needed / (members.zones if members.zones > 1 else _USUAL_ZONES))
+    return min(members.stuck, max(even_share, min(members.lost_with_zone, needed)))
 
 
 def _lateness(newest: Sample, series: Series, now: datetime) -> str | None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left, bisect_right
 from datetime import UTC, timedelta
+from itertools import pairwise
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
 
 _AROUND = timedelta(minutes=3)
 _TIME = attrgetter("at")
+_STEP = timedelta(minutes=2)
+_MOSTLY = 2 / 3
 
 
 def history_spans(
@@ -32,20 +36,40 @@ def history_spans(
 
 
 def learned_demand(
-    history: Sequence[Sample], spans: Sequence[tuple[datetime, datetime]]
+    history: Sequence[Sample], spans: Sequence[tuple[datetime, datetime]], members: int
 ) -> float | None:
     """Return the median over the weeks that have values; None if none has.
 
-    Each week contributes its median too, so that a single wrong value is not repeated a week later.
+    Each week contributes its median too, so that a single wrong value is not repeated a week later. If the total has
+    followed the number of VMs, as in rollouts, it counts for at most the present number of ``members``.
     """
+    most = members if _follows_members(history) else math.inf
     weeks = []
     for start, end in spans:
         found = history[
             bisect_left(history, start, key=_TIME) : bisect_right(history, end, key=_TIME)
         ]
-        if totals := [one.total for one in found if not one.fault]:
+        if totals := [_total_of(one, most) for one in found if not one.fault]:
             weeks.append(_lower_median(totals))
     return _lower_median(weeks) if weeks else None
+
+
+def _total_of(sample: Sample, most: float) -> float:
+    return sample.total * min(1.0, most / sample.serving) if sample.serving else sample.total
+
+
+def _follows_members(history: Sequence[Sample]) -> bool:
+    """Whether the total rose and fell with the number of VMs in the minutes in which that changed, as that of memory does."""
+    if not history or history[0].serving is None:
+        return False
+    of_members = of_total = 0.0
+    for before, after in pairwise(sample for sample in history if not sample.fault):
+        if before.serving and after.serving and before.total and after.at - before.at <= _STEP:
+            change = after.serving / before.serving - 1
+            of_members += abs(change)
+            same_way = (after.total / before.total - 1) * math.copysign(1, change)
+            of_total += min(abs(change), max(0.0, same_way))
+    return of_total > _MOSTLY * of_members
 
 
 def _lower_median(values: list[float]) -> float:

@@ -5,11 +5,13 @@ The constants were chosen on the tuning seeds of ``benchmarks/autoscale.py``. Co
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from controller.core.model.autoscale import Startup
     from controller.core.model.metric_samples import Sample, Series
@@ -33,7 +35,7 @@ def expected_demand(series: Series, target: float, window: timedelta, startup: S
     newest = series.samples[-1]
     found, _ = series.window(window + TREND)
     then = newest.at - TREND
-    earlier = [one for one in found if one.at <= then]
+    earlier = [one for one in _with_later_members(found) if one.at <= then]
     highest = max([one.total for one in earlier], default=newest.total)
     if newest.total <= highest:
         return newest.total
@@ -48,6 +50,19 @@ def expected_demand(series: Series, target: float, window: timedelta, startup: S
     return newest.total + more + reserve_for(recent, target, startup)
 
 
+def _with_later_members(samples: Sequence[Sample]) -> Iterator[Sample]:
+    """Yield the samples, newest first, with what members have added to the total just by beginning to serve since.
+
+    That is no growth. If they take over load from the others, the total does not rise with them, and nothing changes.
+    """
+    yield from samples[:1]
+    factor = 1.0
+    for later, earlier in pairwise(samples):
+        if earlier.serving and later.serving and earlier.total:
+            factor *= max(1.0, min(later.total / earlier.total, later.serving / earlier.serving))
+        yield earlier if factor == 1 else replace(earlier, total=earlier.total * factor)
+
+
 def reserve_for(samples: Sequence[Sample], target: float, startup: Startup) -> float:
     """Return the demand that is added for fluctuation: about half a member's, and no more than the samples differ.
 
@@ -57,4 +72,8 @@ def reserve_for(samples: Sequence[Sample], target: float, startup: Startup) -> f
     least, most = _RESERVE
     usual = min(max(target / 2, least * totals[0]), most * totals[0])
     delay = min(startup.typical + startup.one_pass, 3 * _USUAL_DELAY)
-    return min(max(totals) - min(totals), usual * (delay / _USUAL_DELAY))
+    # A total that changes only with the number of members does not fluctuate.
+    present = samples[0].serving or 1
+    for_present = [one.total / (one.serving or 1) * present for one in samples]
+    fluctuation = min(max(values) - min(values) for values in (totals, for_present))
+    return min(fluctuation, usual * (delay / _USUAL_DELAY))

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from controller.core.autoscale.decision import Need
     from controller.core.autoscale.demand import Question
     from controller.core.model.autoscale import Members, State
-    from controller.core.model.metric_samples import Series
+    from controller.core.model.metric_samples import Sample, Series
     from controller.spec.values import Autoscale
 
 SHORTEST_PERIOD = timedelta(minutes=15)
@@ -39,12 +39,12 @@ def obstacle(needs: Sequence[Need], members: Members) -> Wait | None:
 
 
 def lowest_count(
-    needs: Sequence[Need], samples: Mapping[str, Series], question: Question, existing: int
+    needs: Sequence[Need], samples: Mapping[str, Series], question: Question
 ) -> tuple[int, Wait | None]:
     """Return the lowest count that recent demand and the speed limit allow, and why it is not lower."""
-    rules, state, now = question.rules, question.state, question.now
+    rules, state, members, now = question
     bounds = [_recent_demand(need, samples[need.name], question) for need in needs]
-    bounds.append(_speed_limit(rules, state, existing, now))
+    bounds.append(_speed_limit(rules, state, members.existing, now))
     if state.kept_until is not None and now < state.kept_until:
         bounds.append((state.count, Wait("the count was set recently", state.kept_until)))
     # Of several reasons to keep the count, the one that lasts longest is shown.
@@ -54,8 +54,8 @@ def lowest_count(
 
 def _recent_demand(need: Need, series: Series, question: Question) -> tuple[int, Wait]:
     """Return how many of the present members the highest demand of the window needs, and since when."""
-    rules, state, stuck, now, _ = question
-    window, target = rules.stabilization, need.target
+    rules, state, members, now = question
+    window, target, stuck = rules.stabilization, need.target, members.stuck
     if series.problem:
         return state.count, Wait(f"the last read of {need.name} has failed: {series.problem}")
     found, is_covered = series.window(window)
@@ -63,6 +63,7 @@ def _recent_demand(need: Need, series: Series, question: Question) -> tuple[int,
         why = f"{need.name} has not been read for a whole stabilization window"
         return state.count, Wait(why, (found[-1].at if found else now) + window)
     demands = [demand_to_keep(one, target) for one in found]
+    demands[0] += _demand_of_absent(found[0], question)
     if rules.algorithm is Algorithm.HPA:
         close = (state.count - stuck) * target * (1 - TOLERANCE)
         demands = [state.count * target if one >= close else one for one in demands]
@@ -78,6 +79,17 @@ def _recent_demand(need: Need, series: Series, question: Question) -> tuple[int,
     if at == found[0].at and wish > (need.wish or 0):
         return wish, Wait(f"{need.name} is too close to the capacity of {wish} members")
     return wish, Wait(f"{need.name} needed {wish}", at + window, at)
+
+
+def _demand_of_absent(newest: Sample, question: Question) -> float:
+    """Return what the members that are out of service for a while would add to a metric that does not rise without them."""
+    if not newest.serving:
+        return 0.0
+    count, members = question.state.count, question.members
+    # Other VMs that do not exist may lack quota, and must not keep the count up for ever.
+    expected = count if members.is_being_replaced else min(count, members.existing)
+    absent = expected - members.stuck - newest.serving - newest.new
+    return max(0, absent) * newest.total / newest.serving
 
 
 def _period(rules: Autoscale) -> timedelta:

@@ -67,11 +67,22 @@ class State:
 class Members:
     """The members of a pool, without surge members, warm members and those that are on their way out.
 
-    ``stuck`` of them do not serve, are not starting, and have no replacement or substitute. ``meltdown``: that guard is
-    active. ``frozen``: the latest spec is not accepted, so the pool must not shrink.
+    Attributes:
+        existing: Their number.
+        stuck: Those that do not serve, are not starting, and have no successor or substitute.
+        meltdown: Whether that guard is active.
+        frozen: Whether the latest spec is not accepted, so that the pool must not shrink.
+        highest: The highest earlier count whose VMs may still exist.
+        zones: The number of zones or fault domains that they are spread over.
+        lost_with_zone: The stuck ones of one zone, if it has most of them.
+        is_being_replaced: Whether a rollout or other work may have deleted some before their successors exist.
     """
 
     existing: int = 0
     stuck: int = 0
     meltdown: bool = False
     frozen: bool = False
+    highest: int = 0
+    zones: int = 1
+    lost_with_zone: int = 0
+    is_being_replaced: bool = False

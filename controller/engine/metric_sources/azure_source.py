@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.model.metric_samples import Sample
 from controller.engine.metric_sources.definition import fill
 from controller.engine.metric_sources.reading import MetricError, Reading
 from controller.formats.redact import redact_text
@@ -83,13 +84,18 @@ class AzureMonitorSource:
             raise MetricError(f"the filter selects {len(series)} series; one is needed")
         return Reading(minute + MINUTE, found[series[0].label])
 
-    async def history(self, start: datetime, end: datetime) -> dict[datetime, float]:
+    async def history(self, start: datetime, end: datetime) -> list[Sample]:
         """Return the value of each minute, by its end. The values of members are added."""
-        totals: dict[datetime, float] = {}
-        for one in await self._ask(start - MINUTE, end):
-            for minute, value in one.values.items():
-                totals[minute + MINUTE] = totals.get(minute + MINUTE, 0.0) + value
-        return totals
+        by_minute: defaultdict[datetime, list[float]] = defaultdict(list)
+        for series in await self._ask(start - MINUTE, end):
+            for minute, value in series.values.items():
+                by_minute[minute + MINUTE].append(value)
+        samples = []
+        for at, values in by_minute.items():
+            # Azure may show 0 for the minutes in which a VM did not exist.
+            members = sum(map(bool, values)) if self.definition.per_member else None
+            samples.append(Sample(at, sum(values), members, members))
+        return samples
 
     async def _ask(self, start: datetime, end: datetime) -> tuple[MetricSeries, ...]:
         definition = self.definition

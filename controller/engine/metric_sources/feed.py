@@ -107,16 +107,17 @@ class Feed:
         if not isinstance(source, HistorySource) or (due and due - HISTORY_INTERVAL <= now < due):
             return
         self._history_due = now + _HISTORY_RETRY
-        totals: dict[datetime, float] = {}
+        found: dict[datetime, Sample] = {}
         try:
             for start, end in spans:
                 async with asyncio.timeout(self.definition.access.timeout_seconds):
                     until = end + HISTORY_INTERVAL + _HISTORY_MARGIN
-                    totals |= await source.history(start - _HISTORY_MARGIN - ahead, until - ahead)
+                    week = await source.history(start - _HISTORY_MARGIN - ahead, until - ahead)
+                    found |= {sample.at: sample for sample in week}
         except (MetricError, TimeoutError) as error:
             self.history_problem = str(error) or "the source did not answer in time"
             return
-        self._history = tuple(Sample(at + ahead, total) for at, total in sorted(totals.items()))
+        self._history = tuple(replace(found[at], at=at + ahead) for at in sorted(found))
         self._history_due, self.history_problem = now + HISTORY_INTERVAL, ""
 
     async def _read(self, now: datetime, ahead: timedelta, serving: Serving) -> None:

@@ -9,12 +9,14 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from http import HTTPStatus
+from itertools import starmap
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import aiohttp
 
 from controller.core.model.hooks import HookResult
+from controller.core.model.metric_samples import Sample
 from controller.engine.hooks.hook_reply import Reply
 from controller.engine.hooks.hook_request import (
     NotSentError,
@@ -57,19 +59,24 @@ class PrometheusSource:
                 return Reading(at, by_label=_by_label(rows, label))
             return Reading(at, float(rows[0]["value"][1]))
 
-    async def history(self, start: datetime, end: datetime) -> dict[datetime, float]:
+    async def history(self, start: datetime, end: datetime) -> list[Sample]:
         """Evaluate the query for each minute. The values of members are added."""
         query = promql.filled(self.definition.query, self.values)
         with self._checked():
-            rows = await self._ask(
-                "query_range",
-                query=f"sum(({query}) >= 0)" if self.definition.per_member else query,
-                start=str(start.timestamp()),
-                end=str(end.timestamp()),
-                step="60",
-            )
-            points = (point for row in rows for point in row["values"])
-            return {datetime.fromtimestamp(at, UTC): float(value) for at, value in points}
+            if not self.definition.per_member:
+                return list(starmap(Sample, (await self._read_range(query, start, end)).items()))
+            totals = await self._read_range(f"sum(({query}) >= 0)", start, end)
+            counts = await self._read_range(f"count(({query}) >= 0)", start, end)
+            members = {at: int(count) for at, count in counts.items() if count.is_integer()}
+            return [Sample(at, totals[at], members.get(at), members.get(at)) for at in totals]
+
+    async def _read_range(
+        self, query: str, start: datetime, end: datetime
+    ) -> dict[datetime, float]:
+        first, last = str(start.timestamp()), str(end.timestamp())
+        rows = await self._ask("query_range", query=query, start=first, end=last, step="60")
+        points = (point for row in rows for point in row["values"])
+        return {datetime.fromtimestamp(at, UTC): float(value) for at, value in points}
 
     async def _data_time(self, query: str, evaluated_at: float) -> datetime:
         times = promql.data_time_query(query)

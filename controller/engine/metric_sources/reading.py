@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from controller.core.model.metric_samples import Sample
+
 MAX_BYTES = 1024 * 1024
 """The largest file, output or response. The values of 1,000 members need a tenth of it."""
 
@@ -43,8 +45,8 @@ class MetricSource(Protocol):
 class HistorySource(Protocol):
     """A source that knows its past."""
 
-    async def history(self, start: datetime, end: datetime) -> dict[datetime, float]:
-        """Return the total of the fleet for each minute that has one. Raises ``MetricError``."""
+    async def history(self, start: datetime, end: datetime) -> list[Sample]:
+        """Return the total of each minute that has one, with the number of members whose values it adds. Raises ``MetricError``."""
         ...
 
 

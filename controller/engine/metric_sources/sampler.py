@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from controller.core.acceptance.accepted_specs import key_of
 from controller.core.autoscale.demand import samples_needed
 from controller.core.autoscale.learned import history_spans
+from controller.core.autoscale.members import takes_load
 from controller.core.model.autoscale import Startup
-from controller.core.model.availability import Answer, AvailabilitySource
 from controller.core.model.metric_samples import IDLE_FIRST, Series
 from controller.core.model.reasons import Prevented
 from controller.core.plan import observe_context
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from controller.core.autoscale.decision import Decision
-    from controller.core.context.planning_context import PlanningContext
     from controller.engine.metric_sources.definition import MetricDefinition
     from controller.engine.metric_sources.reading import MetricSource
     from controller.engine.pass_report import PassReport
@@ -291,12 +290,6 @@ def _live(fleet: Fleet, report: PassReport, pool: str) -> tuple[Instance, ...]:
     return tuple(one.instance for one in members if len(fleet.pools) == 1 or one.pool == pool)
 
 
-def _is_unheard_worker(context: PlanningContext, name: str) -> bool:
-    """Whether only a broken metric of ``idleFirst`` doubts a VM. That must not make the other metrics unusable, too."""
-    found = context.availability[name]
-    return found.source is AvailabilitySource.IDLE_METRIC and found.is_unheard
-
-
 def _serving(fleet: Fleet, report: PassReport, pool: str) -> tuple[Instance, ...]:
     """Return the members of a pool that served at the last observation."""
     observed = report.observed
@@ -306,6 +299,6 @@ def _serving(fleet: Fleet, report: PassReport, pool: str) -> tuple[Instance, ...
     return tuple(
         one.instance
         for one in context.by_phase.live
-        if context.serving.get(one.name) is Answer.YES or _is_unheard_worker(context, one.name)
+        if takes_load(context, one)
         if one.name in context.pools and context.pools[one.name].name == pool
     )

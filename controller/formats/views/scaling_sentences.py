@@ -78,7 +78,7 @@ def _decided(one: PoolScaling, decision: Decision) -> Iterator[str]:
     usable = [need for need in decision.needs if not need.missing]
     if usable:
         is_used = len(usable) > 1 and decision.cause is Cause.METRIC
-        needs = ", ".join(_needs(need, decision.stuck) for need in usable)
+        needs = ", ".join(map(_needs, usable))
         yield f"{needs}{': the highest is used' if is_used else ''}."
     yield from filter(None, (_expectation(need, one) for need in usable))
     yield from filter(None, map(_coverage, usable))
@@ -95,12 +95,9 @@ def _decided(one: PoolScaling, decision: Decision) -> Iterator[str]:
         yield f"No {'further ' * (decision.count < decision.previous)}scale-in{before}: {wait.reason}{at}."
 
 
-def _needs(need: Need, stuck: int) -> str:
-    extra = (
-        f", plus {stuck} that {'does' if stuck == 1 else 'do'} not serve"
-        if stuck and need.wish
-        else ""
-    )
+def _needs(need: Need) -> str:
+    verb = "does" if need.added == 1 else "do"
+    extra = f", plus {need.added} that {verb} not serve" if need.added else ""
     return (
         f"{need.name} needs {need.wish} ({_amount(need.expected)} / {_amount(need.target)}{extra})"
     )

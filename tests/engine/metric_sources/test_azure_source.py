@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core.model.metric_samples import Sample
 from controller.engine.metric_sources.azure_source import (
     CALLS_PER_HOUR,
     AzureMonitorSource,
@@ -64,12 +65,12 @@ def test_values_of_many_members() -> None:
 
 
 def test_history_adds_members() -> None:
-    """The history has the total of each minute of a past week."""
+    """The history has the total and the number of members of each minute of a past week."""
     past = [MetricValue(CPU, 20, instance=name, since=-1e6, until=0) for name in "ab"]
     cloud = cloud_with(*past)
     start = cloud.region.clock.start - timedelta(days=7)
     found = run(source(cloud.provider, per_member="VMName").history(start, start + MINUTE))
-    assert found == {start: 40, start + MINUTE: 40}
+    assert found == [Sample(start, 40, 2, 2), Sample(start + MINUTE, 40, 2, 2)]
 
 
 @pytest.mark.parametrize(

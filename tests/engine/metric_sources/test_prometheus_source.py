@@ -83,7 +83,7 @@ def test_real_prometheus(tmp_path: Path) -> None:
         members = read(url, "cpu", "instance")
         assert (members.at, members.by_label) == (fresh, {"10.0.0.4:9100": 40, "web-000002": 60})
         past = source(url, "cpu", "instance").history(now - WEEK, now - WEEK + timedelta(minutes=1))
-        assert list(asyncio.run(past).values()) == [100, 100]
+        assert [(sample.total, sample.serving) for sample in asyncio.run(past)] == [(100, 2)] * 2
         for args, words in {
             ("none",): "returns no series",
             ("cpu",): "returns 2 series",

@@ -248,7 +248,7 @@ def test_unhealthy_vm_is_made_up_for() -> None:
 
 
 def test_meltdown_keeps_the_count() -> None:
-    """While many VMs are unhealthy, they cause no creation, and a low load causes no deletion."""
+    """While many VMs are unhealthy, only one zone's share is added, and a low load causes no deletion."""
     web = at(6, template=template())
     web.run(40)
     for serial in (1, 2, 3):
@@ -256,7 +256,7 @@ def test_meltdown_keeps_the_count() -> None:
     web.run(10)
     web.needs = 2
     web.run(40)
-    assert (web.recorded(), web.requests) == (6, [])
+    assert (web.recorded(), len(web.sent("create")), web.sent("delete")) == (8, 2, [])
 
 
 def test_startup_times_survive_a_restart() -> None:

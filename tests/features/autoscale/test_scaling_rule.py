@@ -140,7 +140,7 @@ def test_unhealthy_member_is_made_up_for() -> None:
     assert decision.reason == "cpu needs 4 (180 / 60, plus 1 not serving)"
 
 
-@pytest.mark.parametrize("members", [Members(meltdown=True, stuck=9), Members(frozen=True)])
+@pytest.mark.parametrize("members", [Members(meltdown=True), Members(frozen=True)])
 def test_guards_only_let_it_grow(members: Members) -> None:
     """During a meltdown, and in a frozen fleet, the count follows demand only upwards."""
     assert DecidedPool(BY_CPU, stored(20), members).run(40, cpu=60).count == 20
