@@ -90,7 +90,7 @@ def is_complete(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     if observed.exists or plan.blocked or not len(plan.creates) == plan.desired == fleet.count:
         return False
     pools = (
-        Pool(one.name, one.count, one.sizes, one.template, one.spot, one.size_allocation)
+        Pool(one.name, one.replicas, one.sizes, one.template, one.spot, one.size_allocation)
         for one in fleet.pools
     )
     plain = Fleet(fleet.name, fleet.ref, fleet.placement, tuple(pools), fleet.spec_digest)

@@ -19,6 +19,7 @@ from controller.core.companions.planning import with_companions
 from controller.core.context import pending_deletions
 from controller.core.context.plan_draft import PlanDraft
 from controller.core.context.planning_context import build_context
+from controller.core.cost import affordable
 from controller.core.cost import planning as cost
 from controller.core.disruption import (
     marking,
@@ -50,7 +51,7 @@ from controller.core.protection import admission, takeover
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
-from controller.core.scaling import above_limit, claims, idle_workers, kept_quota, scaling
+from controller.core.scaling import claims, idle_workers, kept_quota, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
 from controller.core.status.lasting_waits import find_lasting_wait
@@ -140,10 +141,9 @@ def observe_context(
         )
     observed = extensions.as_owned_by(fleet, observed)
     context = serving.with_serving(build_context(fleet, observed, memory, now, SCALE_IN_RULES))
-    if not fleet.grows_after_zone_loss or fleet.absent:
-        return context
-    lost = find_lost(context)
-    return replace(context, lost=lost) if lost else context
+    if fleet.grows_after_zone_loss and not fleet.absent and (lost := find_lost(context)):
+        context = replace(context, lost=lost)
+    return affordable.with_affordable_counts(context)
 
 
 def _mode_of(fleet: Fleet) -> Mode:
@@ -159,7 +159,7 @@ def _mode_of(fleet: Fleet) -> Mode:
 
 def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
     """Return the VMs that the scaling compares with the replicas."""
-    apart = {*context.decisions.replacing, *draft.above_limit}
+    apart = context.decisions.replacing
     return [member for member in (*draft.active, *draft.started) if member.name not in apart]
 
 
@@ -223,13 +223,6 @@ PHASES = (
     PlanPhase("choose the templates of new VMs", Mode.NORMAL, sources.choose_sources),
     # After failed VMs and templates: it needs the number of missing VMs, and the template that they may have.
     PlanPhase("start warm VMs", Mode.NORMAL, starting.start_warm_vms),
-    # After the substitutes: a VM that is being replaced does not count against the limit.
-    PlanPhase(
-        "delete substitutes above a cost limit",
-        Mode.NORMAL,
-        above_limit.delete,
-        applies=above_limit.applies,
-    ),
     # --- Scaling: after the group above, which decides what is compared with the replicas ---
     PlanPhase(
         "scale slots",
@@ -240,6 +233,7 @@ PHASES = (
     PlanPhase(
         "scale pools", Mode.NORMAL, _scale_pools, applies=lambda context: not context.fleet.identity
     ),
+    PlanPhase("report the VMs above a cost limit", Mode.FROZEN | Mode.NORMAL, affordable.report),
     # After scaling: it assigns the creations to the lost VMs.
     PlanPhase(
         "name the substitutes for a failed zone",

@@ -61,6 +61,7 @@ def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None
     plan = Plan(
         fleet=context.fleet.title,
         desired=desired_vms(context.fleet),
+        counts={pool.name: pool.wanted for pool in context.fleet.pools if not context.fleet.absent},
         observed=context.size,
         steps=tuple(draft.steps),
         blocked=tuple(draft.blocked),
@@ -151,6 +152,7 @@ def _outages(context: PlanningContext) -> tuple[str, ...]:
 
 def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
     approval = plan.approval
+    is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
     is_passive = plan.is_managed_elsewhere or context.fleet.is_frozen
     return replace(
         plan,
@@ -159,7 +161,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             approval,
             _set_tags(context),
             context.now,
-            complete=not (draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in),
+            complete=not (is_deleting or approvals.is_put_to_use(context, plan)),
             unfinished=approvals.is_unfinished(context, approvals.read_used(context)),
             adopts=bool(context.adopting),
         ),

@@ -43,4 +43,6 @@ def _only_adds_to(old: Fleet, new: Fleet) -> bool:
 
 
 def _is_raised(old: Pool, new: Pool) -> bool:
-    return new.count >= old.replicas and old == replace(new, replicas=old.count, spare=old.spare)
+    return new.replicas >= old.replicas and old == replace(
+        new, replicas=old.replicas, spare=old.spare
+    )

@@ -6,7 +6,7 @@ pool, whose name is empty.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, TypeAlias
@@ -239,13 +239,47 @@ class PoolVersion:
 
 
 @dataclass(frozen=True, slots=True)
+class WantedCount:
+    """The number of VMs that a pool should have now, with its stages in their order. A stage that does not apply is None.
+
+    Attributes:
+        written: The ``replicas`` of the spec, or the number of the autoscaler.
+        override: The number of an override, or the one that is left from it while the pool shrinks again.
+        spare: What ``spare: Zone`` adds.
+        share: The part that the pool has for now, while old VMs of a migration serve in place of the others.
+        affordable: What the cost limits allow. It is known only within a plan.
+        left: What the spec leaves in the end. Only VMs beyond this number are removed by an edit, and not for lower demand.
+    """
+
+    written: int
+    left: int
+    override: int | None = None
+    spare: int = 0
+    share: int | None = None
+    affordable: int | None = None
+
+    @property
+    def total(self) -> int:
+        """The number without a migration and cost limits."""
+        return (self.written if self.override is None else self.override) + self.spare
+
+    @property
+    def desired(self) -> int:
+        """The number without cost limits, which plans and the status report."""
+        return self.total if self.share is None else self.share
+
+    @property
+    def count(self) -> int:
+        """The number after all stages."""
+        return self.desired if self.affordable is None else self.affordable
+
+
+@dataclass(frozen=True, slots=True)
 class Pool:
     """VMs that share one template. ``name`` is empty if the fleet has no ``pools``.
 
-    With ``autoscale``, ``replicas`` is the minimum. The planner replaces it with the count in force, also that of an override,
-    and keeps it in ``spec_replicas``. A scale-in from up to ``scaled_from`` VMs is then no edit, and needs no approval.
-    ``withheld`` are the VMs beyond ``replicas`` in whose place old VMs of a migration still serve.
-    ``spare`` are those of the spec's ``replicas`` that ``spare: Zone`` has added.
+    ``replicas`` is what the spec says, and with ``autoscale`` the minimum. ``spare`` of them are added by ``spare: Zone``.
+    ``in_force`` is what ``with_counts`` has found in an observation; None if the spec alone decides.
     """
 
     name: str
@@ -255,25 +289,44 @@ class Pool:
     spot: Spot | None = None
     size_allocation: SizeAllocation = SizeAllocation.RANKED
     autoscale: Autoscale | None = None
-    spec_replicas: int | None = None
-    scaled_from: int = 0
-    withheld: int = 0
+    in_force: WantedCount | None = None
     spare: int = 0
-
-    @property
-    def count(self) -> int:
-        """The number of VMs that the pool should have now."""
-        return self.replicas
-
-    @property
-    def spare_in_force(self) -> int:
-        """The spare VMs among ``replicas``. There are none while an override or a migration sets the number."""
-        return self.spare if self.spec_replicas is None and not self.withheld else 0
-
     has_selected_sizes: bool = False
     """Whether ``sizes`` were selected by requirements, so that the location may lack some."""
     subnets: tuple[str, ...] = ()
     """The subnets for the primary NIC, if the spec lists them. The template has the first one."""
+
+    @property
+    def wanted(self) -> WantedCount:
+        """The count with its stages."""
+        written = self.replicas - self.spare
+        return self.in_force or WantedCount(written, left=self.replicas, spare=self.spare)
+
+    @property
+    def count(self) -> int:
+        """The number of VMs that the pool should have now."""
+        return self.in_force.count if self.in_force else self.replicas
+
+    @property
+    def over_limit(self) -> int:
+        """The number of VMs that a cost limit does not allow."""
+        return self.in_force.desired - self.count if self.in_force else 0
+
+    @property
+    def spare_in_force(self) -> int:
+        """The spare VMs among ``count``. A migration has none, and they are the first that a cost limit leaves out."""
+        wanted = self.wanted
+        return max(0, wanted.spare - self.over_limit) if wanted.share is None else 0
+
+    def limited_to(self, count: int) -> Pool:
+        """Return the pool under a cost limit that allows this many VMs."""
+        if count >= self.count:
+            return self
+        return replace(self, in_force=replace(self.wanted, affordable=count))
+
+    def supposing(self, count: int) -> Pool:
+        """Return the pool as if it wanted this many VMs, for forecasts."""
+        return replace(self, in_force=WantedCount(count, left=count))
 
 
 @dataclass(frozen=True, slots=True)
@@ -580,7 +633,7 @@ class Fleet:
 
     @property
     def replicas(self) -> int:
-        """Desired number of VMs in all pools."""
+        """The number of VMs that the spec has in all pools."""
         return sum(pool.replicas for pool in self.pools)
 
     @property

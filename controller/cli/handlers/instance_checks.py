@@ -53,7 +53,7 @@ def find_member(
     if found in context.observed.warm and not may_be_warm:
         raise CommandError(
             f"{found.name} is in the warm pool of fleet {title}, so only a scale-out starts it",
-            hint=f"to add an instance: evenkeel scale {title} --min {context.fleet.count + 1} --for 1h",
+            hint=f"to add an instance: evenkeel scale {title} --min {sum(pool.count - pool.spare_in_force for pool in context.fleet.pools) + 1} --for 1h",
         )
     if found in context.observed.quarantined and not (may_be_warm or may_be_quarantined):
         raise CommandError(

@@ -154,8 +154,8 @@ def _notes(
     if override:
         existing = counts.count_members(before.fleet, before.observed)[name]
         yield f"It has {counted(existing, 'VM')}, and gets {_words(override)}."
-        if pool.spare:
-            yield "An override sets the total: no spare VMs are added to it."
+        if added := counts.with_spare(before.fleet, pool, override.replicas) - override.replicas:
+            yield f"spare: Zone adds {counted(added, 'VM')} to these."
         consent = overrides.needed_consent(before, pool, override)
         if consent and request.dry_run and not request.yes:
             yield f"This needs --yes: {consent}."
@@ -163,7 +163,7 @@ def _notes(
         reason = f" ({previous.reason})" if previous.reason else ""
         yield f"The override of {previous.owner} was {_words(previous)}{reason}."
     if override or previous:
-        written = counts.as_written(pool).count - pool.spare
+        written = pool.replicas - pool.spare
         spare = f" and {pool.spare} spare" * bool(pool.spare)
         rule = (
             "autoscale decides"

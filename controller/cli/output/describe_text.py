@@ -12,7 +12,6 @@ from controller.cli.output.plan_text import approval_lines, disruption_lines, in
 from controller.cli.output.screen import Paint
 from controller.cli.output.suggested_command import suggested_command
 from controller.cli.output.zone_picture import current_rows, draw
-from controller.core.autoscale.counts import as_written
 from controller.core.model.events import EventReason
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.rollout.rollout_notes import describe_all
@@ -41,7 +40,7 @@ if TYPE_CHECKING:
     from controller.core.model.prices import PlanCost
     from controller.formats.views.fleet_view import FleetView
     from controller.formats.views.instance_facts import InstanceFacts
-    from controller.spec.values import Fleet, Pool
+    from controller.spec.values import Fleet, Pool, WantedCount
     from providers.base import Instance
 
 MAX_INSTANCES = 20
@@ -101,7 +100,7 @@ def sections_of(
     problems = problem_lines(fleet_view.status.problems, now, screen)
     scaling = scaling_lines(fleet_view, screen, "  ")
     return (
-        ("Spec", _spec(fleet_view.observed_fleet.fleet, screen)),
+        ("Spec", _spec(fleet_view.observed_fleet.fleet, fleet_view.plan.counts, screen)),
         ("Status", _status(fleet_view, screen, frozen=bool(frozen))),
         *([(f"Scaling{fleet_view.last_seen}", scaling)] if scaling else []),
         *([(f"Problems{fleet_view.last_seen}", problems)] if problems else []),
@@ -175,13 +174,17 @@ def placement_words(fleet: Fleet) -> str:
     return f"{domains}{without}; maxSkew {placement.max_skew}, {placement.when_unsatisfiable}"
 
 
-def _spec(fleet: Fleet, screen: Screen) -> list[str]:
+def _spec(fleet: Fleet, counts: Mapping[str, WantedCount], screen: Screen) -> list[str]:
     ref = fleet.ref
     lines = [
         ("source", fleet.source),
         ("scale set", f"{ref.resource_group}/{ref.name} in {ref.location}"),
         ("subscription", ref.subscription),
         ("replicas", _replicas(fleet.pools)),
+        *(
+            (f"count of {name}" if name else "count", _stages(wanted))
+            for name, wanted in counts.items()
+        ),
         ("placement", placement_words(fleet)),
     ]
     for pool in fleet.pools:
@@ -193,11 +196,27 @@ def _spec(fleet: Fleet, screen: Screen) -> list[str]:
 
 def _replicas(pools: Sequence[Pool]) -> str:
     """Return the number in the spec, or the range that ``autoscale`` allows."""
-    rules = [one.autoscale or Autoscale.fixed(as_written(one).count) for one in pools]
+    rules = [one.autoscale or Autoscale.fixed(one.replicas) for one in pools]
     least, most = sum(one.min_replicas for one in rules), sum(one.max_replicas for one in rules)
     if spare := sum(one.spare for one in pools):
         return f"{most - spare} and {spare} spare"
     return str(most) if least == most else f"{least} to {most}"
+
+
+def _stages(wanted: WantedCount) -> str:
+    """Name the stages that have changed the number of VMs of a pool; empty if none has."""
+    stages = (
+        (wanted.override, "by an override"),
+        (wanted.total, "with spare VMs"),
+        (wanted.share, "for now in the migration"),
+        (wanted.affordable, "within the cost limit"),
+    )
+    last, changes = wanted.written, []
+    for number, words in stages:
+        if number is not None and number != last:
+            last = number
+            changes.append(f"{number} {words}")
+    return ", ".join((str(wanted.written), *changes)) if changes else ""
 
 
 def _pool_words(pool: Pool) -> str:

@@ -127,7 +127,7 @@ class Demo:
         self._locked = fleet.ref.instance_id(locked)
         self._region.add_lock(LockLevel.CAN_NOT_DELETE, self._locked)
         self._say(
-            f"Now the spec of {fleet.name} asks for {smaller.count} VMs instead of {fleet.replicas}. "
+            f"Now the spec of {fleet.name} asks for {smaller.replicas} VMs instead of {fleet.replicas}. "
             f"{locked} would be deleted first, but it has an Azure lock. Evenkeel never removes locks: "
             "it deletes another VM, and the zones stay balanced."
         )
@@ -227,4 +227,4 @@ def edited(fleet: Fleet, disk_size: int) -> Fleet:
 def scaled_in(fleet: Fleet, by: int) -> Fleet:
     """Return the fleet with ``by`` fewer replicas in its first pool."""
     first, *rest = fleet.pools
-    return replace(fleet, pools=(replace(first, replicas=first.count - by), *rest))
+    return replace(fleet, pools=(replace(first, replicas=first.replicas - by), *rest))

@@ -12,7 +12,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.off_hours import lowest_count
-from controller.core.autoscale.replicas import PoolCount, format_counts, parse_counts
+from controller.core.autoscale.replicas import PoolCount, basis_of, format_counts, parse_counts
 from controller.core.disruption import disruption_records
 from controller.core.migration import share
 from controller.core.model import tag_values, tags
@@ -21,6 +21,7 @@ from controller.core.model.availability import LEAVING, classify
 from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
+from controller.spec.values import WantedCount
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -34,48 +35,49 @@ _SPARE_TAGS = 20
 
 
 def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
-    """Return the fleet with the numbers in force as the ``replicas`` of its pools. It may have earlier ones already."""
+    """Return the fleet with the wanted count of each pool. It may have earlier ones already.
+
+    The last stage, what the cost limits allow, needs the prices and the whole context of a plan: see ``cost/affordable``.
+    """
+    fleet, entries = share.whole(fleet), read_counts(fleet, observed)
+    if entries or any(pool.in_force for pool in fleet.pools):
+        pools = (
+            replace(pool, in_force=_wanted(fleet, pool, entries.get(pool.name)))
+            for pool in fleet.pools
+        )
+        fleet = replace(fleet, pools=tuple(pools))
     if fleet.migration is None or fleet.absent:
-        return _with_counts(fleet, observed)
-    whole = _with_counts(share.whole(fleet), observed)
-    return share.with_share(
-        whole, replace(fleet.migration, spec_update=None), observed, count_members(whole, observed)
-    )
-
-
-def _with_counts(fleet: Fleet, observed: Observed) -> Fleet:
-    counts = read_counts(fleet, observed)
-    if not counts and all(pool.spec_replicas is None for pool in fleet.pools):
         return fleet
-    pools = tuple(_with_count(as_written(pool), counts.get(pool.name)) for pool in fleet.pools)
-    return replace(fleet, pools=pools)
+    return share.with_share(fleet, fleet.migration, observed, count_members(fleet, observed))
+
+
+def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | None:
+    """Return the stages that the entry of a pool gives. Its numbers include the spare VMs."""
+    if entry is None:
+        return None
+    rules, override = pool.autoscale, entry.state.override
+    if rules is None:
+        # Those of the fullest zone are spare.
+        spare = -(-entry.count // max(1, len(set(fleet.placement.zones)))) if pool.spare else 0
+        return WantedCount(pool.replicas - pool.spare, entry.highest, entry.count - spare, spare)
+    count = min(entry.count, rules.max_replicas)
+    left = min(max(entry.highest, count + rules.warm_members), rules.max_replicas)
+    if edit := entry.open_edit:
+        left = min(left, edit.left)
+    if override and override.replicas >= entry.count:
+        return WantedCount(pool.replicas, left, override=count)
+    return WantedCount(count, left)
+
+
+def with_spare(fleet: Fleet, pool: Pool, replicas: int) -> int:
+    """Return how many VMs a pool needs to have ``replicas`` after the loss that its spec provides for."""
+    other_zones = len(set(fleet.placement.zones)) - 1
+    return replicas + (-(-replicas // other_zones) if pool.spare and other_zones > 0 else 0)
 
 
 def as_written(pool: Pool) -> Pool:
-    """Return a pool with the number that its spec has."""
-    if pool.withheld:
-        pool = replace(pool, replicas=pool.count + pool.withheld, withheld=0)
-    if pool.spec_replicas is None:
-        return pool
-    return replace(pool, replicas=pool.spec_replicas, spec_replicas=None, scaled_from=0)
-
-
-def _with_count(pool: Pool, one: PoolCount | None) -> Pool:
-    if one is None:
-        return pool
-    count, highest = one.count, one.highest
-    if rules := pool.autoscale:
-        count = min(count, rules.max_replicas)
-        highest = min(max(highest, count + warm_members(pool)), rules.max_replicas)
-    return replace(pool, replicas=count, spec_replicas=pool.count, scaled_from=highest)
-
-
-def as_requested(fleet: Fleet) -> Fleet:
-    """Return the fleet with the numbers down to which only a person's edit can have removed VMs."""
-    if not any(pool.scaled_from for pool in fleet.pools):
-        return fleet
-    pools = (replace(one, replicas=max(one.count, one.scaled_from)) for one in fleet.pools)
-    return replace(fleet, pools=tuple(pools))
+    """Return a pool as its spec has it."""
+    return replace(pool, in_force=None) if pool.in_force else pool
 
 
 def warm_members(pool: Pool) -> int:
@@ -110,7 +112,7 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
                 stored[pool.name] = _with_all(entry, existing[pool.name])
     found = {
         pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
-        for pool in map(as_written, fleet.pools)
+        for pool in fleet.pools
     }
     return {name: one for name, one in found.items() if one is not None}
 
@@ -204,12 +206,11 @@ def _assigned(
     tagged = {one.pool or "" for one in members}
 
     def room(pool: Pool) -> int:
-        least = pool.autoscale.min_replicas if pool.autoscale else as_written(pool).count
         if entry := stored.get(pool.name):
-            return max(least, entry.count)
-        return least if pool.name in tagged else most_replicas(pool)
+            return max(pool.replicas, entry.count)
+        return pool.replicas if pool.name in tagged else most_replicas(pool)
 
-    pools = tuple(replace(pool, replicas=room(pool)) for pool in fleet.pools)
+    pools = tuple(pool.supposing(room(pool)) for pool in fleet.pools)
     return assign_pools(replace(fleet, pools=pools), members, now)
 
 
@@ -232,7 +233,7 @@ def _count(
 
 def most_replicas(pool: Pool) -> int:
     """Return the number in the spec whose edit removes VMs: ``maxReplicas`` or ``replicas``."""
-    return pool.autoscale.max_replicas if pool.autoscale else as_written(pool).count
+    return pool.autoscale.max_replicas if pool.autoscale else pool.replicas
 
 
 def _in_force(
@@ -265,34 +266,37 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
     if stored.is_unconfirmed:
-        state = replace(state, spec_replicas=pool.count)
+        state = replace(state, spec_replicas=pool.replicas)
     return replace(stored, state=state, is_unconfirmed=False)
 
 
 def _autoscaled(
     fleet: Fleet, rules: Autoscale, stored: PoolCount | None, existing: int, now: datetime
 ) -> PoolCount:
-    found = stored or PoolCount(State(existing), existing)
+    basis = basis_of(rules)
+    found = stored or PoolCount(State(existing), existing, basis=basis)
     additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(found.highest)
     if existing > found.highest + rules.warm_members + additional:
         # The tag ``evenkeel-replicas`` is from an earlier time: a tool has restored it, or a version that does not know it has
         # scaled the fleet.
         found = _with_all(found, existing)
     state = replace(found.state, spec_replicas=None)
-    found = replace(found, state=state, has_warm_pool=rules.warm_members > 0)
+    # An edit that was reverted or changed again leaves another number.
+    edit = found.edit if found.edit and found.edit.basis == basis else None
+    found = replace(found, state=state, has_warm_pool=rules.warm_members > 0, edit=edit)
     found = _with_override(found, rules, existing, now)
     return found.changed_to(max(found.count, lowest_count(rules, now)), now)
 
 
 def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -> PoolCount | None:
     """Return the entry of a pool with ``replicas`` while it has an override, or VMs that are left from one."""
-    if stored is None or stored.state.spec_replicas != pool.count:
+    if stored is None or stored.state.spec_replicas != pool.replicas:
         return None
     found = _with_override(stored, None, existing, now)
     override = found.state.override
     if override is None or override.is_minimum:
-        found = found.changed_to(max(found.count, pool.count), now)
-    return found if override or max(found.count, existing) > pool.count else None
+        found = found.changed_to(max(found.count, pool.replicas), now)
+    return found if override or max(found.count, existing) > pool.replicas else None
 
 
 def without_override(one: PoolCount, existing: int, now: datetime) -> PoolCount:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, TypeAlias
 
-from controller.core.autoscale import counts
+from controller.core.autoscale import counts, edits
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.members import members_of
 from controller.core.autoscale.replicas import KEPT_STARTUPS, parse_counts
@@ -59,13 +59,16 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
             continue
         entry = _with_last_replicas(context, pool, entries[pool.name])
         entry, remembered = _with_startups(context, pool, entry, remembered)
-        decision = decisions[pool.name] = decide(
-            pool.autoscale or Autoscale.fixed(counts.as_written(pool).count),
+        decision = decide(
+            pool.autoscale or Autoscale.fixed(pool.replicas),
             samples_of(pool) if samples_of and pool.autoscale else {},
             entry.state,
             members_of(context, pool, existing[pool.name], entry.highest, starting),
             context.now,
         )
+        if pool.autoscale:
+            entry, decision = edits.judge(pool.autoscale, entry, decision)
+        decisions[pool.name] = decision
         # The plan records a lowered maximum when its deletions are approved.
         entries[pool.name] = entry if decision.is_edit else entry.with_state(decision.state)
     return Decided(

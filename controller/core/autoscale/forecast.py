@@ -112,9 +112,7 @@ def _changes(
     context: PlanningContext, catalog: Catalog, at: datetime
 ) -> Iterator[tuple[PoolChange, list[Member]]]:
     """Yield the creations that each pool needs at a time, with its present VMs. Warm ones have their quota already."""
-    pools = {
-        one.name: replace(one, replicas=_count_at(context, one, at)) for one in context.fleet.pools
-    }
+    pools = {one.name: one.supposing(_count_at(context, one, at)) for one in context.fleet.pools}
     by_member = {name: pools[pool.name] for name, pool in context.pools.items()}
     by_member |= {
         one.name: pools[pool.name]

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 
 def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | None:
     """Return why a pool of the context cannot have this override."""
-    fleet, rules, wanted = context.fleet, pool.autoscale, override.replicas
+    fleet, rules = context.fleet, pool.autoscale
+    wanted = counts.with_spare(fleet, pool, override.replicas)
     others = sum(counts.most_replicas(one) for one in fleet.pools if one.name != pool.name)
     found = context.observed.scale_set.tags if context.observed.scale_set else {}
     value = with_override(context, pool, override)[tags.REPLICAS]
@@ -62,7 +63,8 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     """Return why the deletions of an override would need an approval if a spec asked for them."""
     existing = counts.count_members(context.fleet, context.observed)
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
-    deleted = existing[pool.name] - max(override.replicas, pool.count * override.is_minimum)
+    total = counts.with_spare(context.fleet, pool, override.replicas)
+    deleted = existing[pool.name] - max(total, pool.count * override.is_minimum)
     if not limits.is_large_deletion(deleted, existing.total()):
         return None
     return (
@@ -89,11 +91,10 @@ def with_override(
         if key in stored:
             stored[key] = counts.without_override(stored[key], existing, context.now)
         return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
+    override = replace(override, replicas=counts.with_spare(fleet, pool, override.replicas))
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
-    entry = entry or PoolCount(
-        State(existing if is_foreign else pool.count + pool.withheld), existing
-    )
-    fixed = None if pool.autoscale else counts.as_written(pool).count
+    entry = entry or PoolCount(State(existing if is_foreign else pool.wanted.total), existing)
+    fixed = None if pool.autoscale else pool.replicas
     entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
     wanted = max(override.replicas, entry.count if override.is_minimum else 0)
     entry = entry.changed_to(wanted, context.now)

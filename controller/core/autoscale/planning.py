@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale import counts
+from controller.core.autoscale import counts, edits
 from controller.core.model import tag_values
 from controller.core.model.tags import REPLICAS
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.limits import is_observe_only
 
 if TYPE_CHECKING:
@@ -20,12 +21,14 @@ def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], 
     if plan.is_managed_elsewhere or is_observe_only(fleet) or fleet.absent:
         return ()
     found = counts.read_counts(fleet, observed)
-    if not (plan.awaits_approval or fleet.is_frozen):
-        # Until now, reverting a lowered maximum has restored the count.
+    if not (plan.awaits_approval or is_scale_in_unapproved(context) or fleet.is_frozen):
+        # Until now, reverting an edit has restored the count.
         found = {
-            pool.name: found[pool.name].changed_to(pool.count + pool.withheld, context.now)
+            pool.name: edits.accepted(entry, is_approved=plan.approval is not None).changed_to(
+                pool.wanted.total, context.now
+            )
             for pool in fleet.pools
-            if pool.name in found
+            if (entry := found.get(pool.name))
         }
     text = counts.tag_value(fleet, observed, found)
     return () if text == tag_values.read(observed, REPLICAS) else ((REPLICAS, text),)

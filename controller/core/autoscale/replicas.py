@@ -6,10 +6,11 @@ of the pool's name. One that is incomplete is ignored, and so are fields that th
 
 from __future__ import annotations
 
+import hashlib
 import re
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.model import tag_values
 from controller.core.model.autoscale import Override, Peak, Startup, State
@@ -18,6 +19,8 @@ from controller.core.model.tags import VALUE_LIMIT
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from datetime import datetime
+
+    from controller.spec.values import Autoscale
 
 KEPT_STARTUPS = 20
 MAX_OWNER = 64
@@ -29,9 +32,41 @@ _STARTUP_UNIT = timedelta(seconds=5)
 _DIGITS = "0123456789abcdefghijklmnopqrstuvwxyz"
 _COUNT = re.compile(r"([0-9a-f]{4})=([0-9]{1,4})/([0-9]{1,4})((?:;[^;]*)*)")
 _OVERRIDE = re.compile(r"([0-9a-f]{4})!([0-9]{1,4})((?:;[^;]*)+)")
+_BASIS = re.compile(r"([0-9]{1,4})\.([0-9a-f]{4})")
+_EDIT = re.compile(r"([0-9]{1,4})@(.*)")
 _PEAK = re.compile(rf"([0-9]{{1,4}})@({tag_values.TIME})")
 _SPECIAL = re.compile(r"[\x00-\x1f\x7f%+;\ud800-\udfff\U00010000-\U0010ffff]|[^\S ]")
 _ESCAPED = re.compile(r"(?:%[0-9A-F]{2})+")
+
+
+class Basis(NamedTuple):
+    """The rules that a count follows: ``minReplicas``, and a digest of the metrics and schedules."""
+
+    minimum: int
+    digest: str
+
+    def may_need_fewer_than(self, earlier: Basis) -> bool:
+        """Whether these rules can give a lower count for the same demand."""
+        return self.digest != earlier.digest or self.minimum < earlier.minimum
+
+
+class Edit(NamedTuple):
+    """How many VMs are ``left`` by an edit to these rules."""
+
+    left: int
+    basis: Basis
+
+
+def basis_of(rules: Autoscale) -> Basis:
+    """Return what is recorded of these rules. Their order does not matter."""
+    parts = [f"{metric.name}={metric.target_per_member:g}" for metric in rules.metrics]
+    parts += (
+        f"{kind}{plan.min_replicas} {plan.ready_at}-{plan.until} {plan.zone} {sorted(plan.days)} {plan.on}"
+        for kind, schedules in ((">", rules.schedules), ("<", rules.off_hours))
+        for plan in schedules
+    )
+    digest = hashlib.sha256("\n".join(sorted(parts)).encode()).hexdigest()
+    return Basis(rules.min_replicas, digest[:4])
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +79,8 @@ class PoolCount:
         startups: How long the latest new VMs took until they served, the oldest first.
         has_warm_pool: Whether the scale set should have the tag ``evenkeel-warm``.
         is_unconfirmed: A command wrote it from another spec than the daemon has, so ``state.spec_replicas`` is unknown.
+        basis: The rules of ``autoscale`` that the count follows; None if they are unknown.
+        edit: What the latest edit of these rules leaves, while the count is higher.
     """
 
     state: State
@@ -51,6 +88,13 @@ class PoolCount:
     startups: tuple[timedelta, ...] = ()
     has_warm_pool: bool = False
     is_unconfirmed: bool = False
+    basis: Basis | None = None
+    edit: Edit | None = None
+
+    @property
+    def open_edit(self) -> Edit | None:
+        """The edit that the count does not follow yet."""
+        return self.edit if self.edit and self.edit.basis != self.basis else None
 
     @property
     def count(self) -> int:
@@ -107,8 +151,25 @@ def _count(entry: re.Match[str], override: Override | None) -> PoolCount:
         override=override,
         spec_replicas=int(spec) if re.fullmatch("[0-9]{1,4}", spec) else None,
     )
-    found = PoolCount(state, int(entry[3]), has_warm_pool="w" in fields, is_unconfirmed=spec == "?")
+    found = PoolCount(
+        state,
+        int(entry[3]),
+        has_warm_pool="w" in fields,
+        is_unconfirmed=spec == "?",
+        basis=_basis(fields.get("b", "")),
+        edit=_edit(fields.get("e", "")),
+    )
     return found.with_startups([int(one, 36) * _STARTUP_UNIT for one in pairs])
+
+
+def _basis(text: str) -> Basis | None:
+    found = _BASIS.fullmatch(text)
+    return Basis(int(found[1]), found[2]) if found else None
+
+
+def _edit(text: str) -> Edit | None:
+    found = _EDIT.fullmatch(text)
+    return Edit(int(found[1]), basis) if found and (basis := _basis(found[2])) else None
 
 
 def _override(entry: re.Match[str]) -> Override | None:
@@ -143,6 +204,8 @@ def _entries(key: str, one: PoolCount, kept: int) -> str:
     spec = "?" if one.is_unconfirmed else state.spec_replicas
     fields = {
         "r": "" if spec is None else str(spec),
+        "b": _format_basis(one.basis) if one.basis else "",
+        "e": f"{one.edit.left}@{_format_basis(one.edit.basis)}" if one.edit else "",
         "t": tag_values.format_time(state.since) if state.since else "",
         "k": _format_end(state.kept_until) if state.kept_until else "",
         "p": ",".join(f"{peak.replicas}@{_format_end(peak.until)}" for peak in state.peaks),
@@ -151,6 +214,10 @@ def _entries(key: str, one: PoolCount, kept: int) -> str:
     text = f"{key}={one.count}/{one.highest}{';w' * one.has_warm_pool}"
     text += "".join(f";{letter}{value}" for letter, value in fields.items() if value)
     return f"{text} {_format_override(key, state.override)}" if state.override else text
+
+
+def _format_basis(basis: Basis) -> str:
+    return f"{basis.minimum}.{basis.digest}"
 
 
 def _format_end(moment: datetime) -> str:

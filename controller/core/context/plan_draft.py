@@ -35,9 +35,7 @@ class PlanDraft:
         blocked: Wanted changes that are not made.
         disruptions: VMs that are to be replaced, drained, restarted or changed in place.
         substituted: VMs that do not count towards their pools.
-        above_limit: Those that a cost limit does not allow to stay beside another VM.
         giving_way: Spare VMs whose room creations need, and VMs whose deletion they wait for.
-        limited_pools: Pools that lack VMs because of a cost limit.
         grace_ends: When the failure or the recovery of a zone will have lasted long enough to act.
         hook_calls: Hooks to call.
         disruption_records: The new disruption record of each VM that was decided about, by name; None removes it.
@@ -64,9 +62,7 @@ class PlanDraft:
     blocked: list[Blocked] = field(default_factory=list)
     disruptions: list[Disruption] = field(default_factory=list)
     substituted: tuple[str, ...] = ()
-    above_limit: tuple[str, ...] = ()
     giving_way: frozenset[str] = frozenset()
-    limited_pools: set[str] = field(default_factory=set)
     grace_ends: tuple[datetime, ...] = ()
     hook_calls: list[HookCall] = field(default_factory=list)
     disruption_records: dict[str, DisruptionRecord | None] = field(default_factory=dict)

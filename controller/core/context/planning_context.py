@@ -145,6 +145,7 @@ class PlanningContext:
         differences: What the spec asks for and the scale set cannot have.
         unclaimed: VMs that probably belong to the fleet but are not managed.
         lost: VMs that are kept but do not count, because their zone has failed.
+        over_limit: For each VM that a cost limit has taken from the count of a pool, why.
         scale_in_rules: The rules with which features keep VMs in a scale-in.
         decisions: The only field that is no fact.
     """
@@ -167,6 +168,7 @@ class PlanningContext:
     differences: tuple[str, ...] = ()
     unclaimed: tuple[Member, ...] = ()
     lost: frozenset[str] = frozenset()
+    over_limit: tuple[Blocked, ...] = ()
     scale_in_rules: Sequence[ScaleInRule] = ()
     decisions: Decisions = UNDECIDED
     _results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
@@ -186,6 +188,12 @@ class PlanningContext:
         decided = replace(self, decisions=decisions)
         decided._results[_FACTS] = self.facts  # noqa: SLF001 -- of this class
         return decided
+
+    def with_pools(self, pools: Mapping[str, Pool]) -> PlanningContext:
+        """Return a context with other versions of all pools, by name."""
+        fleet = replace(self.fleet, pools=tuple(pools.values()))
+        by_member = {name: pools[pool.name] for name, pool in self.pools.items()}
+        return replace(self, fleet=fleet, pools=by_member)
 
     def cached(self, key: object, compute: Callable[[PlanningContext], _Result]) -> _Result:
         """Compute a result once from the ``facts`` and ``key``, so that no decision outdates it. Callers must not change it."""

@@ -76,7 +76,10 @@ def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | No
 
 @once_per_context
 def shortage(context: PlanningContext) -> Blocked | None:
-    """Return that the missing VMs do not fit. No old VM could then be deleted, and a surge would stay for good."""
+    """Return that missing VMs do not fit although they are still wanted: voters, or those in place of another pool.
+
+    No old VM could then be deleted, and a surge would stay for good.
+    """
     found = allowance(context, context.by_phase.active)
     terms, after = found.terms, found.kept + _refilled(context, found)
     for pool in context.fleet.pools:
@@ -103,7 +106,7 @@ def _refilled(context: PlanningContext, found: Allowance) -> Counter[PoolVm]:
     return filled
 
 
-def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
+def _allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
     found = allowance(context, _counted(context, draft))
     for step in draft.steps:
@@ -114,7 +117,7 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
 
 
 def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:
-    apart = {*context.decisions.replacing, *context.lost, *draft.above_limit}
+    apart = {*context.decisions.replacing, *context.lost}
     return [*(one for one in context.by_phase.active if one.name not in apart), *draft.started]
 
 
@@ -135,7 +138,7 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     """Return the value of ``evenkeel-cost`` after a plan."""
     if not _fleet(context).terms.facts.limits:
         return ""
-    return format_record(allowance_after(context, draft).allowed)
+    return format_record(_allowance_after(context, draft).allowed)
 
 
 @once_per_context

@@ -82,12 +82,16 @@ class Terms:
     def successor(self, pool: Pool, one: PoolVm) -> PoolVm:
         """Return the kind of VM that replaces one: the same if the pool still has it, and else its cheapest."""
         priority = one.vm.priority if pool.spot else Priority.REGULAR
-        kinds = {size: new_vm(pool, size.name, priority) for size in pool.sizes}
-        if one in kinds.values():
+        if any(one == new_vm(pool, size.name, priority) for size in pool.sizes):
             return one
+        return new_vm(pool, self.cheapest_size(pool, priority), priority)
+
+    def cheapest_size(self, pool: Pool, priority: Priority) -> str:
+        """Return the cheapest size of a pool that is offered; of all its sizes if none is."""
         offers = PoolOfferings(pool, self.context.observed.catalog, self.context.memory)
         offered = offers.available(None, priority) or pool.sizes
-        return min((kinds[size] for size in offered), key=self.by_price)
+        sizes = (size.name for size in offered)
+        return min(sizes, key=lambda size: self.by_price(new_vm(pool, size, priority)))
 
 
 def new_vm(pool: Pool, size: str, priority: Priority) -> PoolVm:

@@ -59,6 +59,8 @@ def restarts_with_substitute(fleet: Fleet) -> bool:
 
 
 def _limited(fleet: Fleet, surge: int, missing: int) -> Budget:
+    # VMs that a cost limit does not allow are missing already. One is left, so that work without a surge can end.
+    missing = max(min(1, missing), missing - sum(pool.over_limit for pool in fleet.pools))
     is_strict = fleet.update.max_unavailable is not None
     if fleet.quorum is None:
         return Budget(surge, missing, is_strict, surge + missing)

@@ -57,15 +57,14 @@ def may_be_missing(ledger: Ledger, proposal: Proposal, pool: str | None) -> int:
     allowed = (
         fleet_budget(context.fleet) if pool is None else budget_of(context.fleet, own)
     ).missing
-    if not needs_substitute(context, proposal.reason, proposal.action):
-        allowed = max(1, allowed)
-    # VMs that a cost limit blocks are missing already. One is left, so that work without a surge can end.
-    blocked = _as_in_spec(ledger, pool) - ledger.wanted[pool]
-    return max(min(1, allowed), allowed - blocked)
+    return (
+        allowed if needs_substitute(context, proposal.reason, proposal.action) else max(1, allowed)
+    )
 
 
 def _as_in_spec(ledger: Ledger, pool: str | None) -> int:
-    return sum(each.count for each in ledger.context.fleet.pools if pool in {None, each.name})
+    pools = ledger.context.fleet.pools
+    return sum(each.wanted.desired for each in pools if pool in {None, each.name})
 
 
 def _not_awaited(ledger: Ledger, member: Member, pool: str | None, answer: Answer) -> int:

@@ -6,7 +6,6 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.cost.planning import allowance_after
 from controller.core.disruption import marking
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
@@ -50,16 +49,14 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     ledger = open_ledger(replace(context, serving=serving), draft.active)
     present = [member for member in draft.active if member.name not in draft.admitted]
     sizes = ledger.sizes + Counter({pool.name: len(new.choices) for pool, new in draft.placed})
-    wanted = _desired(context, draft, present)
     return replace(
         ledger,
         context=context,
-        wanted=wanted,
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
         lasting=_lasting(context, present),
-        uncreated=Counter({pool.name: wanted[pool.name] for pool in context.fleet.pools}) - sizes,
+        uncreated=Counter({pool.name: pool.count for pool in context.fleet.pools}) - sizes,
         on_trial=dict(_on_trial(context)),
         try_successor=lambda name, leaving: successor.obstacle(
             context, find_candidates(context)[name], leaving
@@ -97,29 +94,6 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         # A slot lacks its VM from the deletion on, also while its disks are prepared.
         yield from map(context.topology.domain_of, context.by_phase.deleting)
         yield from draft.awaited_in
-
-
-def _replicas(context: PlanningContext) -> dict[str | None, int]:
-    found: dict[str | None, int] = {pool.name: pool.count for pool in context.fleet.pools}
-    return {**found, None: context.fleet.count}
-
-
-def _desired(
-    context: PlanningContext, draft: PlanDraft, present: Sequence[Member]
-) -> dict[str | None, int]:
-    """Return the replicas of each pool and of the fleet (None), as far as the cost limits allow them.
-
-    If a VM waited for more, it would stay beside its substitute, and the fleet would be above its limit.
-    """
-    found, pools = _replicas(context), context.fleet.pools
-    if context.fleet.quorum or not draft.limited_pools:
-        return found
-    allowed = allowance_after(context, draft)
-    found |= {name: allowed.count(name) for name in draft.limited_pools}
-    # The surplus VMs of a pool that has become smaller serve in place of the blocked ones.
-    surplus = sum(max(0, len(context.members_of(one, present)) - one.count) for one in pools)
-    total = sum(found[one.name] for one in pools) + min(surplus, allowed.released.total())
-    return {**found, None: min(total, context.fleet.count)}
 
 
 def _lasting(

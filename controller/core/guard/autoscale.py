@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import re
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
@@ -32,39 +31,37 @@ def check(proposal: Proposal) -> Iterator[str]:
     stored = " ".join(text for name, text in sorted(found.items()) if name.startswith(_TAG))
     recorded = dict(plan.records).get(_TAG, stored)
     for pool in fleet.pools:
-        if pool.autoscale or pool.spec_replicas is not None:
-            yield from _count(replace(pool, replicas=pool.count + pool.withheld), recorded)
+        if pool.count > pool.wanted.total or (
+            pool.count < pool.wanted.total and not fleet.migration
+        ):
+            yield f"{_subject(pool, pool.count)}, but only a migration explains that it is not {pool.wanted.total}"
+        if pool.autoscale or pool.wanted.total != pool.replicas:
+            yield from _count(pool, pool.wanted.total, recorded)
 
 
-def _count(pool: Pool, recorded: str) -> Iterator[str]:
-    subject = f"the count of {f'pool {pool.name}' if pool.name else 'the fleet'} is {pool.count}"
+def _subject(pool: Pool, count: int) -> str:
+    return f"the count of {f'pool {pool.name}' if pool.name else 'the fleet'} is {count}"
+
+
+def _count(pool: Pool, count: int, recorded: str) -> Iterator[str]:
     key, rules = hashlib.sha256(pool.name.encode()).hexdigest()[:4], pool.autoscale
     entry = re.search(rf"(?:^| ){key}=([0-9]+)/", recorded)
     least = (
         min((rules.min_replicas, *(one.min_replicas for one in rules.off_hours))) if rules else 0
     )
-    if rules and not least <= pool.count <= rules.max_replicas:
-        yield f"{subject}, but must be between {least} and {rules.max_replicas}"
-    elif (
-        entry is None
-        or min(int(entry[1]), rules.max_replicas if rules else int(entry[1])) != pool.count
-    ):
-        yield f"{subject}, but the scale set would not record that"
+    if rules and not least <= count <= rules.max_replicas:
+        yield f"{_subject(pool, count)}, but must be between {least} and {rules.max_replicas}"
+    elif entry is None or _within_maximum(pool, int(entry[1])) != count:
+        yield f"{_subject(pool, count)}, but the scale set would not record that"
 
 
 def without_approval(fleet: Fleet) -> int:
     """Return how many VMs may be deleted for a lower count. Those above ``maxReplicas`` are deleted for an edit."""
-    return sum(
-        max(
-            0,
-            min(
-                pool.scaled_from,
-                pool.autoscale.max_replicas if pool.autoscale else pool.scaled_from,
-            )
-            - pool.count,
-        )
-        for pool in fleet.pools
-    )
+    return sum(max(0, _within_maximum(pool, pool.wanted.left) - pool.count) for pool in fleet.pools)
+
+
+def _within_maximum(pool: Pool, number: int) -> int:
+    return min(number, pool.autoscale.max_replicas) if pool.autoscale else number
 
 
 def _frozen(fleet: Fleet, plan: Plan) -> Iterator[str]:

@@ -12,8 +12,6 @@ from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.tags import COST
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -40,19 +38,3 @@ def _is_limited(plan: Plan) -> bool:
 
 def _serves(member: Member, observed: Observed) -> bool:
     return serves(member.instance, observed.observed_at) is Answer.YES
-
-
-def covered(observed: Observed, plan: Plan, leaving: Collection[str]) -> set[str]:
-    """Return those of the leaving VMs for which another one serves and stays: their substitute, the VM that they stood in for, or its successor."""
-    if not _is_limited(plan):
-        return set()
-    gone = {*leaving, *plan.victims}
-    staying = (one for one in observed.owned if one.name not in gone and _serves(one, observed))
-    taken = {name for one in staying for name in _places(one)}
-    return {one.name for one in observed.owned if one.name in leaving and _places(one) & taken}
-
-
-def _places(member: Member) -> set[str]:
-    """Return the names of a VM and of those in whose place it was created."""
-    named = map(member.instance.tags.get, ("evenkeel-replaces", "evenkeel-substitute-for"))
-    return {member.name, *filter(None, named)}

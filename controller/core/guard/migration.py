@@ -51,7 +51,10 @@ def check(proposal: Proposal) -> Iterator[str]:
     for step in plan.migrations if old else ():
         what = f"{step.instance} of the old set would be changed ({step.action})"
         yield from (f"{what}, {why}" for why in _objections(fleet, observed, step, marked))
-    replicas = sum(pool.count + pool.withheld for pool in fleet.pools)
+    is_unapproved = plan.approval and not (plan.approval.given or plan.approval.removes_pool)
+    if is_unapproved and any(step.action in _OUT for step in plan.migrations):
+        yield "old VMs would be taken out of service before the edit is approved"
+    replicas = sum(pool.wanted.total for pool in fleet.pools)
     begun = (int(head[1]), int(head[2]), int(head[3] or replicas)) if head else (0, 0, replicas)
     yield from _floor(fleet, migration, observed, plan, begun)
 
@@ -78,7 +81,7 @@ def _objections(fleet: Fleet, observed: Observed, step: Migrate, marked: set[str
     wanted = Direction.FORWARD if step.action in _OUT else Direction.BACK
     if migration.direction is not wanted or fleet.suspended:
         yield "but the spec does not ask for that"
-    if step.action in _OUT and not any(one.count + one.withheld for one in fleet.pools):
+    if step.action in _OUT and not any(one.wanted.total for one in fleet.pools):
         yield "but the fleet has no replicas"
     if step.action in _OUT:
         yield from _protections(fleet, migration, observed, old, vm)
@@ -112,7 +115,7 @@ def _floor(
     fleet: Fleet, migration: Migration, observed: Observed, plan: Plan, begun: tuple[int, int, int]
 ) -> Iterator[str]:
     """``begun`` has the numbers of old and new VMs at the beginning, and that of the new ones which replace all old ones."""
-    replicas = sum(one.count + one.withheld for one in fleet.pools)
+    replicas = sum(one.wanted.total for one in fleet.pools)
     out = {one.instance for one in plan.migrations if one.action in _OUT}
     removed = {
         one.instance

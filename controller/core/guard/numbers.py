@@ -97,7 +97,7 @@ def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
     victims = {one.instance for step in edits for one in step.victims}
     left = len(running - victims)
-    needed = fleet.count
+    needed = guard_cost.wanted(fleet, observed, plan)
     if len(fleet.pools) > 1 or any(step.reason is Reason.POOL_REMOVED for step in edits):
         # If one pool needs the room of another, one in twenty may be deleted early, besides a few that do not run.
         growing = _growing_pools(fleet, observed, adopted)
@@ -106,7 +106,7 @@ def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
         )
         few = max(1, fleet.count // 20)
         needed = max(1, needed - min(lacking, few) - few)
-    least = min(len(running - guard_cost.covered(observed, plan, victims)), needed)
+    least = min(len(running), needed)
     if running & victims and fleet.count and left < least:
         yield f"only {left} running VMs would be left; {fleet.count} are desired"
 
@@ -144,10 +144,10 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     off = sum(_is_lacking(fleet, one, now) for one in members if one.name not in taken)
     allowed = disruption.allowed_missing(fleet)
     is_strict = fleet.update.max_unavailable is not None and not restarted
-    missing = allowed if is_strict else max(allowed, 1, fleet.count // 20)
     wanted = guard_cost.wanted(fleet, observed, plan)
     # VMs that a cost limit blocks are missing already.
-    missing = max(min(1, missing), missing - (fleet.count - wanted))
+    missing = max(min(1, allowed), allowed - (fleet.count - wanted))
+    missing = missing if is_strict else max(missing, 1, wanted // 20)
     lowest = 0 if allowed >= fleet.count else 1
     least = min(len(running), wanted, max(lowest, wanted - off - missing))
     if left < least:
@@ -212,9 +212,8 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
         yield f"the fleet would have {after} VMs; the spec wants {fleet.count}"
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
-    explicit -= guard_cost.covered(observed, plan, explicit)
     missing = disruption.allowed_missing(fleet) if replaced else 0
-    if explicit and left < fleet.count - missing:
+    if explicit and left < guard_cost.wanted(fleet, observed, plan) - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
 
 

@@ -40,6 +40,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import MIGRATION
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import suspension
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.spec.values import Direction, Process
 from providers.base import Health, LockLevel, PowerState
 
@@ -57,6 +58,9 @@ _PASSING = frozenset({Prevented.DRAINING, Prevented.IN_PROGRESS})
 _STARTABLE = frozenset({PowerState.DEALLOCATED, PowerState.STOPPED})
 _NO_REPLICAS = Blocked(
     Prevented.OLD_SET, "the fleet has no replicas that could replace old VMs; raise `replicas`"
+)
+_NOT_APPROVED = Blocked(
+    Prevented.APPROVAL, "the old VMs stay in service until the smaller number of VMs is approved"
 )
 
 
@@ -141,6 +145,8 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
     stop = state.obstacle or suspension.block(state.fleet, Process.DELETE, state.now)
     if not (stop or state.fleet.count) and any(map(is_on, state.vms)):
         stop = _NO_REPLICAS
+    if not stop and direction is Direction.FORWARD and is_scale_in_unapproved(context):
+        stop = _NOT_APPROVED
     if stop or direction is Direction.PAUSED:
         undone = {one.vm.name: one.restore() if is_on(one.vm) else one.stay_off() for one in marked}
         return _Work(undone, waits=[stop] if stop else [])

@@ -27,13 +27,16 @@ if TYPE_CHECKING:
 def whole(fleet: Fleet) -> Fleet:
     """Return the fleet with all its replicas, and with the budget of its spec."""
     migration = fleet.migration
-    if migration is None or migration.spec_update is None:
+    if migration is None:
         return fleet
-    pools = (replace(one, replicas=one.count + one.withheld, withheld=0) for one in fleet.pools)
+    pools = (
+        replace(pool, in_force=replace(pool.wanted, share=None, affordable=None))
+        for pool in fleet.pools
+    )
     return replace(
         fleet,
         pools=tuple(pools),
-        update=migration.spec_update,
+        update=migration.spec_update or fleet.update,
         migration=replace(migration, spec_update=None),
     )
 
@@ -43,16 +46,22 @@ def with_share(
 ) -> Fleet:
     """Return a whole fleet with the replicas that it has for now. ``existing`` are its VMs by pool name."""
     kept = {one.name: min(one.count, existing[one.name]) for one in fleet.pools}
-    total = _total(
-        read_state(fleet, migration, observed, sum(kept.values())), observed, sum(kept.values())
-    )
-    if total >= fleet.count:
+    state = read_state(fleet, migration, observed, sum(kept.values()))
+    total = _total(state, observed, sum(kept.values()))
+    if total >= fleet.count and not _is_going_back(state):
         return fleet
-    counts = _divided(fleet, kept, total)
+    shares = _divided(fleet, kept, min(total, fleet.count))
     pools = (
-        replace(one, replicas=counts[one.name], withheld=one.count - counts[one.name])
-        for one in fleet.pools
+        replace(pool, in_force=replace(pool.wanted, share=shares[pool.name]))
+        for pool in fleet.pools
     )
+    if _is_going_back(state):
+        left = _divided(fleet, kept, min(total, state.new_needed(len(state.returnable()))))
+        pools = (
+            replace(pool, in_force=replace(pool.wanted, left=left[pool.name])) for pool in pools
+        )
+    if total >= fleet.count:
+        return replace(fleet, pools=tuple(pools))
     # The migration uses the VMs that may be missing, so rollouts must not use them as well.
     update = (
         replace(fleet.update, max_unavailable=Share(0))
@@ -67,6 +76,33 @@ def with_share(
     )
 
 
+def old_vms_in_place(fleet: Fleet, observed: Observed, new: int) -> int:
+    """Count the old VMs that the migration will switch off, and in whose place none of the ``new`` VMs exists yet.
+
+    Once it has begun to do so, its numbers were accepted, and several small VMs count as the one that they give way to.
+    """
+    fleet = whole(fleet)
+    if (
+        fleet.absent
+        or fleet.migration is None
+        or fleet.migration.direction is not Direction.FORWARD
+    ):
+        return 0
+    record = read_state(fleet, fleet.migration, observed, min(new, fleet.count)).record
+    if record is None or record.is_done or not fleet.count:
+        return 0
+    has_begun = record.marks or record.on < record.old
+    worth = min(record.old, record.worth or 0) if has_begun else record.old
+    on = -(-record.on * worth // max(1, record.old))
+    surge, _ = budget_of(fleet)
+    return max(0, min(on, max(record.new + worth - new, on - surge)))
+
+
+def _is_going_back(state: State) -> bool:
+    is_back = state.migration.direction is Direction.BACK
+    return is_back and state.record is not None and not (state.is_undone or state.obstacle)
+
+
 def _total(state: State, observed: Observed, existing: int) -> int:
     """Only ``migration: Back`` removes VMs. It replaces lost ones for which no old VM can return."""
     record, direction = state.record, state.migration.direction
@@ -74,7 +110,7 @@ def _total(state: State, observed: Observed, existing: int) -> int:
         return size_before(state.fleet, observed, existing)
     if state.is_undone:
         return max(existing, own_vms(state.fleet, record))
-    if direction is Direction.BACK and not state.obstacle:
+    if _is_going_back(state):
         needed = min(existing, state.new_needed(len(state.serving())))
         return max(needed, state.new_needed(len(state.returnable())))
     needed = state.new_needed(record.on)
@@ -94,7 +130,7 @@ def _divided(fleet: Fleet, existing: Mapping[str, int], total: int) -> dict[str,
     """Grow the pool with the smallest part of its replicas, or shrink that with the largest."""
     counts, replicas = (
         dict(existing),
-        {one.name: one.count for one in fleet.pools if one.replicas},
+        {one.name: one.count for one in fleet.pools if one.count},
     )
     difference = total - sum(counts.values())
     for _ in range(abs(difference)):

@@ -18,4 +18,4 @@ def is_deletion_requested(fleet: Fleet) -> bool:
 
 def desired_vms(fleet: Fleet) -> int:
     """Number of VMs that the fleet should have: 0 if it is to be deleted."""
-    return 0 if is_deletion_requested(fleet) else fleet.count
+    return 0 if is_deletion_requested(fleet) else sum(pool.wanted.desired for pool in fleet.pools)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from controller.core.model.disruptions import Disruption, MigrationProgress, PoolRollout
     from controller.core.model.hooks import HookCall
     from controller.core.model.prices import PlanCost
-    from controller.spec.values import Action
+    from controller.spec.values import Action, WantedCount
     from providers.base import Operation, Priority
     from providers.slots import DiskGrowth, ResourceRequest
 
@@ -355,6 +355,7 @@ class Plan:
         not_available: The members that are starting, unavailable or unknown, by name.
         released: Whether the spec releases the fleet: its VMs are kept and no longer managed.
         companions: Changes of data collection rules and backups, for which no step waits.
+        counts: The wanted count of each pool with its stages, by pool name.
         migration: The progress of the migration; None without one.
         cost: What the fleet costs before and after the plan; None without prices.
     """
@@ -393,6 +394,7 @@ class Plan:
     rolling: tuple[str, ...] = ()
     rollouts: tuple[PoolRollout, ...] = ()
     released: bool = False
+    counts: Mapping[str, WantedCount] = field(default_factory=dict, compare=False)
     disruptions: tuple[Disruption, ...] = ()
     substituted: tuple[str, ...] = ()
     grace_ends: tuple[datetime, ...] = ()

@@ -19,6 +19,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import most_replicas
+from controller.core.autoscale.replicas import basis_of
 from controller.core.model.steps import Approval
 from controller.core.model.tags import FIRST_COUNT, number_of, parse_time
 from controller.core.protection.limits import approval_token
@@ -45,17 +46,18 @@ _KEPT = 12
 class Cause(StrEnum):
     """What is approved.
 
-    Deletions on request or for adopted VMs, managing a fleet in place of another controller, or a second fleet.
+    Deletions on request, for adopted VMs or for other rules of ``autoscale``, managing a fleet in place of another controller, or a second fleet.
     """
 
     REQUESTED = "Requested"
     ADOPTION = "Adoption"
+    AUTOSCALE = "Autoscale"
     POOL_REMOVED = "PoolRemoved"
     TAKEOVER = "Takeover"
     SECOND_FLEET = "SecondFleet"
 
 
-_DELETIONS = (Cause.REQUESTED, Cause.ADOPTION, Cause.POOL_REMOVED)
+_DELETIONS = (Cause.REQUESTED, Cause.ADOPTION, Cause.AUTOSCALE, Cause.POOL_REMOVED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,9 +103,11 @@ def deletion_token(fleet: Fleet, count: int = 0, cause: Cause = Cause.REQUESTED)
     return f"{number % _TOKENS:012x}"
 
 
-def deletion_tokens(fleet: Fleet, count: int) -> frozenset[str]:
+def deletion_tokens(
+    fleet: Fleet, count: int, causes: tuple[Cause, ...] = _DELETIONS
+) -> frozenset[str]:
     """Return the tokens of all deletions that could be approved now."""
-    return frozenset(deletion_token(fleet, count, cause) for cause in _DELETIONS)
+    return frozenset(deletion_token(fleet, count, cause) for cause in causes)
 
 
 def takeover_token(fleet: Fleet, record: str) -> str:
@@ -128,7 +132,13 @@ def is_token_of(fleet: Fleet, token: str) -> bool:
 
 
 def _first_token(fleet: Fleet, cause: Cause) -> int:
-    wanted = [fleet.absent, sorted((pool.name, most_replicas(pool)) for pool in fleet.pools)]
+    wanted: list[object] = [
+        fleet.absent,
+        sorted((pool.name, most_replicas(pool)) for pool in fleet.pools),
+    ]
+    if cause is Cause.AUTOSCALE:
+        rules = ((pool.name, basis_of(pool.autoscale)) for pool in fleet.pools if pool.autoscale)
+        wanted.append(sorted(rules))
     text = json.dumps([fleet.ref.id.lower(), cause, wanted, 0])
     return int(hashlib.sha256(text.encode()).hexdigest()[:12], 16)
 
@@ -145,8 +155,8 @@ def approval_for(
     # Specs may have a token of version 0.1.0, which is that of their text.
     of_text = approval_token(fleet) if used.accepts_token_of_text else ""
     token = deletion_token(fleet, used.count, cause)
-    # When the VMs are adopted, the rest of the deletion is an ordinary one.
-    causes = (cause, Cause.ADOPTION) if cause is Cause.REQUESTED else (cause,)
+    # When the VMs are adopted, or the rules accepted, the rest of the deletion is an ordinary one.
+    causes = (cause, Cause.ADOPTION, Cause.AUTOSCALE) if cause is Cause.REQUESTED else (cause,)
     continuing = {of_text, *(deletion_token(fleet, used.count - 1, one) for one in causes)}
     in_use = used.in_use(now)
     if in_use and in_use in continuing:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale import counts
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.model.tags import APPROVED
@@ -24,7 +25,7 @@ from controller.core.protection.limits import (
     APPROVAL_SHARE_PERCENT,
     is_large_deletion,
 )
-from controller.core.protection.requested_removal import requested_removal
+from controller.core.protection.requested_removal import old_vms, requested_removal
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.steps import Approval
+    from controller.core.model.steps import Approval, Plan
     from controller.spec.values import Fleet
 
 
@@ -44,9 +45,10 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     return approval(
         fleet,
         removed,
-        context.size,
+        context.size + old_vms(context),
         used,
         now,
+        cause=Cause.AUTOSCALE if _has_open_edit(context) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=0 if fleet.absent else len(context.by_phase.outside),
         in_large_removal=large_removal.must_wait(fleet, context.observed, removed, used, now),
@@ -57,6 +59,17 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
     """Whether surplus VMs, or those of a fleet that is to be deleted, wait for an approval."""
     needed = needed_approval(context)
     return needed is not None and not (needed.given or needed.removes_pool)
+
+
+def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
+    """Whether a plan acts on an edit without deleting a VM: it lets the count fall, or switches old VMs off."""
+    is_migrating = plan.migration is not None and plan.migration.is_moving
+    return requested_removal(context) > 0 and (is_migrating or _has_open_edit(context))
+
+
+def _has_open_edit(context: PlanningContext) -> bool:
+    entries = counts.read_counts(context.fleet, context.observed)
+    return any(entry.open_edit for entry in entries.values())
 
 
 def read_used(context: PlanningContext) -> UsedApprovals:
@@ -73,6 +86,7 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
     used: UsedApprovals,
     now: datetime,
     *,
+    cause: Cause = Cause.REQUESTED,
     adopted: int = 0,
     outside: int = 0,
     in_large_removal: bool = False,
@@ -89,13 +103,13 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
         return approval_for(fleet, Cause.ADOPTION, why, used, now)
     large = f"more than {APPROVAL_SHARE_PERCENT} % and more than {APPROVAL_COUNT}"
     if is_large_deletion(removed, members):
-        return approval_for(fleet, Cause.REQUESTED, f"{words}, which is {large}", used, now)
+        return approval_for(fleet, cause, f"{words}, which is {large}", used, now)
     if removed and in_large_removal:
         # The total would change, and the message with it, whenever another fleet is approved.
         why = (
             f"{words}; with the other deletions of the last 30 minutes in all fleets it is {large}"
         )
-        needed = approval_for(fleet, Cause.REQUESTED, why, used, now)
+        needed = approval_for(fleet, cause, why, used, now)
         return replace(needed, in_large_removal=True)
     if outside:
         vms = "VM is" if outside == 1 else "VMs are"

@@ -13,10 +13,11 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import as_requested, with_counts
+from controller.core.autoscale.counts import read_counts, with_counts
 from controller.core.disruption.disruption_records import records_by_name
+from controller.core.migration.share import old_vms_in_place
 from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify
-from controller.core.model.fleet_intent import desired_vms, is_deletion_requested
+from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.observed import Removal
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
@@ -40,6 +41,7 @@ PERIOD = timedelta(minutes=30)
 _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
+_OF_NUMBERS = (approval_tokens.Cause.REQUESTED, approval_tokens.Cause.AUTOSCALE)
 _NOT_ACTIVE = frozenset({Phase.DELETING, *FAILED_OR_EVICTED})
 
 
@@ -79,9 +81,16 @@ def format_record(record: ScaleInRecord) -> str:
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     """Whether the spec asks for deletions now or after the hold time, so that the other fleets have to be known."""
+    if is_deletion_requested(fleet):
+        return bool(_vms(fleet, observed))
+    is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
     is_waiting = plan.approval is not None and not plan.approval.removes_pool
-    is_scale_in = is_waiting or plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
-    return is_scale_in or (is_deletion_requested(fleet) and bool(_vms(fleet, observed)))
+    # These two go ahead without a deletion in the plan.
+    is_lower_count = any(entry.open_edit for entry in read_counts(fleet, observed).values())
+    is_migration = bool(plan.migration) and _count(fleet, observed, observed.observed_at) > _left(
+        fleet
+    )
+    return is_scale_in or is_waiting or is_lower_count or is_migration
 
 
 def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: datetime) -> Removal:
@@ -92,7 +101,8 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     has waited for approval for the whole period: otherwise, one forgotten request would hold every small deletion in the
     subscription.
     """
-    fleet, members = as_requested(with_counts(fleet, observed)), _count(fleet, observed, now)
+    fleet = with_counts(fleet, observed)
+    members, left = _count(fleet, observed, now), _left(fleet)
     tags = _tags(observed)
     used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
     is_old = (
@@ -104,10 +114,10 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         return Removal(groups, members, 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
-    removed = before - outside - max(protected, desired_vms(fleet))
+    removed = before - outside - max(protected, left - _still_to_go(fleet, observed))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
-        removed -= min(max(0, members - fleet.count), _count_replaced(observed, now))
+        removed -= min(max(0, members - left), _count_replaced(observed, now))
     return Removal(groups, before, max(0, removed))
 
 
@@ -119,13 +129,13 @@ def must_wait(
         return False
     record = parse(_tags(observed).get(SCALED_IN))
     # Approvals of other fleets make the sums smaller. That must not release this one.
-    if record.waiting == approval_tokens.deletion_token(fleet, used.count):
+    if record.waiting in approval_tokens.deletion_tokens(fleet, used.count, _OF_NUMBERS):
         return True
     members = _count(fleet, observed, now)
     before = max(members, record.before_now(now))
     removed = min(
         before - members + requested,
-        max(requested, before - desired_vms(as_requested(fleet))),
+        max(requested, before - _left(fleet)),
     )
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
@@ -173,13 +183,29 @@ def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
     return any(is_large_deletion(removed, before) for before, removed in sums.values())
 
 
+def _left(fleet: Fleet) -> int:
+    """Count the VMs that the spec leaves."""
+    return 0 if is_deletion_requested(fleet) else sum(pool.wanted.left for pool in fleet.pools)
+
+
+def _still_to_go(fleet: Fleet, observed: Observed) -> int:
+    """Count the VMs that the autoscaler has yet to remove for edits that were too small for an approval."""
+    entries = read_counts(fleet, observed)
+    return sum(
+        max(0, pool.wanted.left - entry.edit.left)
+        for pool in fleet.pools
+        if (entry := entries.get(pool.name)) and entry.edit
+    )
+
+
 def _vms(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
     """Warm VMs and those in quarantine are deleted with their fleet, and at night it may have no others."""
     return observed.managed if fleet.absent else observed.owned
 
 
 def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
-    return len(_active(fleet, observed, now))
+    own = len(_active(fleet, observed, now))
+    return own + old_vms_in_place(fleet, observed, own)
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
+from controller.core.migration import share
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.limits import is_observe_only
 
@@ -30,18 +31,34 @@ def requested_removal(context: PlanningContext) -> int:
         return len(context.by_phase.live)
     # With adopted VMs, nothing shows which part of the surplus is that of lower demand.
     is_all_requested = adoption.surplus(context) > 0
-    left = {
-        pool.name: pool.count if is_all_requested else max(pool.count, pool.scaled_from)
-        for pool in fleet.pools
-    }
-    return (_existing(context) - Counter(left)).total()
+    left = Counter(
+        {
+            pool.name: min(pool.wanted.left, pool.wanted.total)
+            if is_all_requested
+            else pool.wanted.left
+            for pool in fleet.pools
+        }
+    )
+    existing = _existing(context)
+    with_old_vms = existing.total() + old_vms(context) - left.total()
+    return max((existing - left).total(), with_old_vms)
+
+
+@once_per_context
+def old_vms(context: PlanningContext) -> int:
+    """Count the old VMs of a migration that count as VMs of the fleet."""
+    if context.fleet.migration is None:
+        return 0
+    return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
 
 
 def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
     by_phase, pools = context.by_phase, context.pools
     # Evicted VMs take no place, but the scale-in of a pool to 0 deletes them, too.
-    failed = (vm for vm in by_phase.failed if context.counts(vm) or not pools[vm.name].count)
+    failed = (
+        vm for vm in by_phase.failed if context.counts(vm) or not pools[vm.name].wanted.desired
+    )
     members = (*by_phase.active, *failed)
     doubled = _doubled(context, members)
     return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)

@@ -44,7 +44,7 @@ def differs_from_spec(fleet: Fleet, found: VmSummary) -> bool:
         return bool(found.counts)
     running = sum(n for (_, power), n in found.counts.items() if power is PowerState.RUNNING)
     is_fixed = not any(pool.autoscale for pool in fleet.pools)
-    return running < fleet.count or (is_fixed and running > fleet.replicas)
+    return running < fleet.replicas or (is_fixed and running > fleet.replicas)
 
 
 def has_other_spec(fleet: Fleet, set_tags: Mapping[str, str]) -> bool:

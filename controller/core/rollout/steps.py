@@ -76,7 +76,7 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
     if step is None:
         return pool.count
     # An empty pool proves nothing, so at least one VM is needed.
-    return max(1, min(pool.count, step.members.rounded_up(pool.replicas)))
+    return max(1, min(pool.count, step.members.rounded_up(pool.count)))
 
 
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:

@@ -134,8 +134,6 @@ def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Me
     for change in changes:
         draft.blocked += change.blocked
         draft.reachable += change.reachable
-        if any(blocked.reason is Prevented.COST_LIMIT for blocked in change.blocked):
-            draft.limited_pools.add(change.pool.name)
         if change.placed:
             draft.placed.append((change.pool, change.placed))
 

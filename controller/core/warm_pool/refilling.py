@@ -215,11 +215,9 @@ def _with_warm_members(
     present += (one for one in warm_draft.members.values() if one.name in warm)
     context = starting.with_pools(context, warm)
     pools = {
-        pool.name: replace(
-            pool, replicas=len(context.members_of(pool, present)) + lacking.get(pool.name, 0)
+        pool.name: pool.supposing(
+            len(context.members_of(pool, present)) + lacking.get(pool.name, 0)
         )
         for pool in context.fleet.pools
     }
-    fleet = replace(context.fleet, pools=tuple(pools.values()))
-    by_member = {name: pools[pool.name] for name, pool in context.pools.items()}
-    return replace(context, fleet=fleet, pools=by_member), present
+    return context.with_pools(pools), present

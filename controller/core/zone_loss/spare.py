@@ -31,10 +31,10 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     for pool in () if context.fleet.absent else context.fleet.pools:
         if not pool.spare_in_force:
             continue
-        name, needed = f"pool {pool.name}: " * bool(pool.name), pool.count - pool.spare
+        name, needed = f"pool {pool.name}: " * bool(pool.name), pool.count - pool.spare_in_force
         yield (
-            f"{name}spare: Zone adds {counted(pool.spare, 'VM')} to {counted(needed, 'replica')} "
-            f"({round(100 * pool.spare / needed)} % more)"
+            f"{name}spare: Zone adds {counted(pool.spare_in_force, 'VM')} to {counted(needed, 'replica')} "
+            f"({round(100 * pool.spare_in_force / needed)} % more)"
         )
         members = context.members_of(pool, context.by_phase.active)
         zones = context.domains(one for one in members if one.name not in deleted)

@@ -37,14 +37,11 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     # The room that lost VMs leave is theirs, also if they are in another zone.
     if not back or context.lost:
         return
-    # Under a cost limit, the room may be that of a VM whose replacement is withdrawn later.
-    if context.decisions.replacing and draft.limited_pools:
-        return
     # A list that lacks VMs shows room that the pool does not have.
     is_known = context.memory.all_known_below is not None
     if not (is_known or all_members_present(context.fleet, context.observed)):
         return
-    back -= {*draft.above_limit, *(one.name for one in draft.deleted)}
+    back -= {one.name for one in draft.deleted}
     back -= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
     too_many = context.surplus()
     why = "it is no longer a substitute: its pool has room for it"

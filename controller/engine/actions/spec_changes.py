@@ -80,7 +80,7 @@ def scaling(fleet: Fleet, pool: str, replicas: int) -> SpecChange:
     path: Path = ("spec", "pools", index, "replicas") if pool else ("spec", "replicas")
     subject = f"pool {pool}" if pool else "the fleet"
     spare = fleet.pools[index].spare
-    before = fleet.pools[index].count - spare
+    before = fleet.pools[index].replicas - spare
     what = f"scales {subject} from {before} to {counted(replicas, 'VM')}"
     what += ", besides the spare ones" * bool(spare)
     return SpecChange("scale", path, replicas, what, replicas != before)

@@ -40,7 +40,7 @@ class Counted:
 
 
 async def read_counts(context: PassContext, observation: FleetObservation) -> FleetObservation:
-    """Decide the counts from the latest metrics, and make them the replicas of the fleet. Raises ``ProviderError``."""
+    """Decide the counts from the latest metrics, and give them to the pools. Raises ``ProviderError``."""
     fleet, before, samples = observation.fleet, observation.observed, context.services.samples
     counted = count_pools(fleet, with_jobs(fleet, before, samples), observation.memory, samples)
     observed = await read_network(fleet, context.provider, context.clock, before, counted.observed)
@@ -111,5 +111,5 @@ def seconds_to_next_change(decisions: Mapping[str, Decision], now: datetime, lon
 def _with_replicas(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     """Remember the ``replicas`` of the spec, until ``evenkeel-replicas`` has a count for a pool that got ``autoscale``."""
     known = {} if counts.stored_text(observed) else dict(memory.scaling.replicas)
-    known |= {pool.name: pool.count for pool in fleet.pools if pool.autoscale is None}
+    known |= {pool.name: pool.replicas for pool in fleet.pools if pool.autoscale is None}
     return replace(memory, scaling=replace(memory.scaling, replicas=tuple(known.items())))

@@ -12,6 +12,7 @@ from controller.formats.documents.observation import observation_document
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.redact import ByName
 from controller.formats.text import time_text
+from controller.spec.values import Pool
 from controller.spec.yaml.secrets import MASK
 
 if TYPE_CHECKING:
@@ -52,9 +53,10 @@ def change_bundle(
 
 def _plain(value: object) -> Json:
     if dataclasses.is_dataclass(value):
-        value = {
+        fields = {
             _camel_case(one.name): getattr(value, one.name) for one in dataclasses.fields(value)
         }
+        value = fields | _count_keys(value) if isinstance(value, Pool) else fields
     if isinstance(value, Mapping):
         return {
             str(key): MASK if key in _MASKED and part else _plain(part)
@@ -67,6 +69,18 @@ def _plain(value: object) -> Json:
     if value is None or isinstance(value, bool | int | float):
         return value
     return time_text(value) if isinstance(value, datetime) else str(value)
+
+
+def _count_keys(pool: Pool) -> dict[str, int | None]:
+    """Return the keys in which version 0.2.0 has described the count of a pool."""
+    wanted = pool.wanted
+    is_scaled = pool.autoscale is not None or wanted.override is not None
+    return {
+        "replicas": pool.count,
+        "specReplicas": pool.replicas if is_scaled else None,
+        "scaledFrom": wanted.left if is_scaled else 0,
+        "withheld": wanted.total - pool.count,
+    }
 
 
 def _camel_case(name: str) -> str:

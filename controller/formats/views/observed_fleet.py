@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ObservedFleet:
-    """A fleet's spec with one observation of the fleet. The ``replicas`` of its pools become the counts in force."""
+    """A fleet's spec with one observation of the fleet. Its pools get the counts in force."""
 
     fleet: Fleet
     observed: Observed

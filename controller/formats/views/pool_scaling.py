@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import as_written, read_counts
+from controller.core.autoscale.counts import read_counts
 from controller.core.autoscale.forecast import HORIZON
 from controller.core.autoscale.schedules import in_force, occurrences
 from controller.formats.text import time_text
@@ -69,11 +69,11 @@ class PoolScaling:
 def pool_scalings(
     fleet: Fleet, observed: Observed, decisions: Mapping[str, Decision], forecast: Forecast | None
 ) -> list[PoolScaling]:
-    """Return the pools with ``autoscale`` or an override. The ``replicas`` of ``fleet`` are the counts in force."""
+    """Return the pools with ``autoscale`` or an override. ``fleet`` has the counts in force."""
     counts, at, found = read_counts(fleet, observed), observed.observed_at, []
     checked = forecast if forecast and forecast.spec_digest == fleet.spec_digest else None
     for pool in (one for one in fleet.pools if one.name in counts):
-        rules = pool.autoscale or Autoscale.fixed(as_written(pool).count)
+        rules = pool.autoscale or Autoscale.fixed(pool.replicas)
         state = counts[pool.name].state
         coming = occurrences(rules.schedules, at, state.startup.lead)
         decision = decisions.get(pool.name)

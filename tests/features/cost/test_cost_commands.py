@@ -48,6 +48,16 @@ def test_plan_names_the_paid_size(tmp_path: Path) -> None:
     assert " ".join(ran.out.split()).count(f"{OTHER} is paid for") == 1
 
 
+def test_describe_shows_the_stages(tmp_path: Path) -> None:
+    """`describe` names the stages that have changed the count, and has no such line without any."""
+    shell = Shell(tmp_path)
+    path = shell.folder / shell.spec(replicas=6)
+    assert "count:" not in shell.run("describe", "web").out
+    path.write_text(path.read_text().replace("replicas: 6", "replicas: 6\n  spare: Zone"))
+    said = " ".join(_with_budget(shell, "describe", "web").split())
+    assert "count: 6, 9 with spare VMs, 3 within the cost limit" in said
+
+
 def test_invalid_spec_keeps_its_part(tmp_path: Path) -> None:
     """While a spec is invalid, no other fleet grows into what its VMs may use of a budget."""
     shell = Shell(tmp_path)

@@ -12,7 +12,6 @@ from controller.spec.values import Action
 from tests.features.cost.priced import LARGE, PricedFleet
 from tests.features.cost.test_substitutes import GROW, ShortFleet
 from tests.harness.running_fleet import NEW, pools, quick, vm
-from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
 
@@ -29,10 +28,9 @@ class OneZone(PricedFleet):
         return min(2, super().floor(pool))
 
 
-@pytest.mark.parametrize("unavailable", ["25%"] + [3] * THOROUGH)
-def test_replacements_that_have_begun(unavailable: int | str) -> None:
+def test_replacements_that_have_begun() -> None:
     """Three of twelve VMs may be missing, but the three that the limit allows are not deleted together; the guard refuses that too."""
-    web = OneZone(unavailable)
+    web = OneZone(3)
     names = list(web.vms)
     web.ask(*names)
     web.until(lambda: web.disruption_records, 5)

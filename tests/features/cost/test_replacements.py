@@ -53,14 +53,13 @@ def _other_pool_is_short() -> dict[str, Any]:
     ids=["own-pool", "other-pool"],
 )
 def test_rollout_below_replicas(before: dict[str, Any], after: dict[str, Any]) -> None:
-    """While the limit keeps a fleet below its replicas, no surge begins, because no old VM could be deleted after it."""
+    """A fleet that the limit keeps below its replicas is updated, and as many VMs as the limit allows serve all the time."""
     web = PricedFleet(2, update=quick(), **before)
+    web.floor = lambda pool: 2 if pool is None else 1
     web.edit(**after)
-    web.run(5)
-    assert web.requests == []
-    assert any(
-        "below its replicas" in one.waits.detail for one in web.plan.disruptions if one.waits
-    )
+    web.run(20)
+    assert (len(web.vms), web.images[NEW]) == (2, 2 if "image" in after else 1)
+    assert (web.plan.desired, web.waits) == (web.fleet.replicas, {"CostLimit"})
 
 
 def test_slot_keeps_its_part() -> None:

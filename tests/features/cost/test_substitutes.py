@@ -89,24 +89,25 @@ def test_repair(update: dict[str, Any] | None) -> None:
 @pytest.mark.parametrize("replicas", [4] + [6] * THOROUGH)
 @pytest.mark.parametrize("edit", [{"image": NEW}, {"operations": [RESTART]}])
 def test_work_that_has_begun(edit: dict[str, Any], replicas: int) -> None:
-    """If `replicas` is raised after a surge, the work on that VM ends, and none begins on another."""
+    """If `replicas` is raised after a surge, the work continues on all VMs, and the fleet ends within its limit."""
     web = ShortFleet(update=quick())
     web.edit(**edit)
     web.until(lambda: web.sent("create"), 5)
     web.edit(replicas=replicas)
-    web.run(20)
-    assert (web.names("create"), len(web.sent("delete")), len(web.serving)) == ([vm(4)], 1, 3)
+    web.run(25)
+    assert (len(web.vms), len(web.serving), web.disruption_records) == (3, 3, {})
+    assert web.original <= set(web.names("delete", "restart"))
 
 
 def test_guard() -> None:
-    """Below the replicas, the guard accepts the deletion of a substitute, and of no other VM."""
+    """Below the replicas, the guard accepts a scale-in to the VMs that the limit has allowed, and no further."""
     web = ShortFleet(repair=GROW)
     lost = web.with_substitute(6)
     web.until(lambda: web.sent("delete"), 15)
     (step,), seen = web.plan.deletes, web.last.observed
-    other = replace(step, victims=(Victim(min(web.original - {lost}), ""),))
+    other = replace(step, victims=(*step.victims, Victim(min(web.original - {lost}), "")))
     found = guard.check(web.fleet, seen, replace(web.plan, steps=(other,)), seen.observed_at)
-    assert "the fleet would be left with 3 VMs; the spec wants 6" in found
+    assert "the fleet would be left with 2 VMs; the spec wants 6" in found
 
 
 @pytest.mark.parametrize("replicas", [3, 6])

@@ -199,3 +199,16 @@ def test_closed_vm_that_keeps_its_disks() -> None:
     entries = {one.instance: disruption_entry(one)["action"] for one in web.plan.disruptions}
     assert entries == {kept: "Deallocate", vm(1): "Delete"}
     assert [one.instance for one in changed_in_place(web.plan)] == [kept]
+
+
+def test_large_edit_of_busy_workers() -> None:
+    """An edit from 14 workers to 2 waits for an approval although only one is idle, and one approval covers all."""
+    web = WorkerFleet(replicas=14)
+    web.jobs = {vm(serial): 1 for serial in range(2, 15)}
+    web.edit(replicas=2)
+    web.run(8)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.until(lambda: web.sent("delete"))
+    web.jobs = {}
+    web.reach(2)

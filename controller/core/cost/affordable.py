@@ -1,0 +1,156 @@
+"""The last stage of the wanted count: how many VMs the cost limits allow.
+
+The planner takes that number for the size of a pool, so a fleet at its limit is updated and repaired like any other. It
+is never below the VMs that exist, except that of a VM, its successor and its substitute only one may be allowed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from controller.core.cost.planning import allowance
+from controller.core.model.reasons import Prevented
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
+from controller.core.placement import spot_mix
+from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
+from controller.core.stateful.names import slot_of
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.cost.allowance import Allowance
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Blocked
+    from controller.spec.values import Pool
+
+
+def with_affordable_counts(context: PlanningContext) -> PlanningContext:
+    """Return the context in which no pool wants more VMs than the limits allow. A voting group keeps its size."""
+    fleet, costs = context.fleet, context.observed.costs
+    if costs is None or not costs.limits or fleet.absent or fleet.quorum:
+        return context
+    by_phase = context.by_phase
+    present = (*by_phase.active, *filter(context.counts, by_phase.failed))
+    members = [vm for vm in present if vm.name not in context.lost]
+    doubles = _doubles(context, members)
+    single = [vm for vm in members if vm.name not in doubles]
+    growth = _Growth(context, allowance(context, single))
+    for pool in fleet.pools:
+        growth.keep(pool, [vm for vm in context.members_of(pool, members) if vm.name in doubles])
+    for pool in fleet.pools:
+        growth.grow(pool)
+    if not growth.refusals:
+        return context
+    counts = _counts(context, growth, single)
+    pools = {pool.name: pool.limited_to(counts[pool.name]) for pool in fleet.pools}
+    refused = (why for name, why in growth.refusals.items() for _ in range(pools[name].over_limit))
+    kept = dict(growth.undecided)
+    # A replacement ends whatever the limits say.
+    for name in (name for name in growth.undecided if doubles[name] in context.disruption_records):
+        del kept[name]
+    return replace(
+        context.with_pools(pools),
+        over_limit=tuple(refused),
+        blockers=DeletionBlockers({**kept, **context.blockers.by_name}),
+    )
+
+
+def report(context: PlanningContext, draft: PlanDraft) -> None:
+    """Add an entry for each VM that a limit does not allow."""
+    draft.blocked += context.over_limit
+
+
+@dataclass(slots=True)
+class _Growth:
+    """Adds one VM after the other, as long as it fits.
+
+    Attributes:
+        context: Input of the plan.
+        allowed: The VMs and vacancies so far.
+        refusals: Why a pool gets no further VM, by pool name.
+        undecided: Existing VMs of which it is unknown whether they fit.
+    """
+
+    context: PlanningContext
+    allowed: Allowance
+    refusals: dict[str, Blocked] = field(default_factory=dict)
+    undecided: dict[str, DeletionBlocker] = field(default_factory=dict)
+
+    def keep(self, pool: Pool, doubles: Sequence[Member]) -> None:
+        """Allow VMs that exist beside another one, before any new VM."""
+        for member in doubles:
+            size, priority = member.instance.size, member.instance.priority
+            # If it was allowed, it stays also with a size that a person has given it.
+            has_place = self.allowed.vacancies(pool)[priority] > 0
+            if not has_place and self.allowed.count(pool.name) >= pool.count:
+                continue
+            refusal = None if has_place else self.allowed.refusal(pool, size, priority)
+            after = self.allowed.after(pool, size, priority)
+            if refusal is None:
+                self.allowed = after
+                continue
+            self.refusals[pool.name] = refusal
+            is_given_up = member.instance.zone in self.context.fleet.placement.excluded
+            if not (is_given_up or after.terms.surely_exceeds(after.allowed)):
+                words = f"it is kept, because {after.terms.excess(after.allowed)}"
+                self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
+
+    def grow(self, pool: Pool) -> None:
+        """Allow the cheapest new VMs of a pool, in the order of its Spot mix."""
+        found = self.allowed
+        self.allowed = replace(found, kept=found.kept + found.vacant, vacant=Counter())
+        present = Counter(
+            vm.vm.priority for vm in self.allowed.kept.elements() if vm.pool == pool.name
+        )
+        while present.total() < pool.count and pool.name not in self.refusals:
+            split = spot_mix.split_by_priority(pool, present, 1)
+            priority = max(split, key=split.__getitem__)
+            size = found.terms.cheapest_size(pool, priority)
+            if refusal := self.allowed.refusal(pool, size, priority):
+                self.refusals[pool.name] = refusal
+            else:
+                self.allowed = self.allowed.after(pool, size, priority)
+                present[priority] += 1
+
+
+def _counts(context: PlanningContext, growth: _Growth, single: Sequence[Member]) -> dict[str, int]:
+    """Return the count of each pool by name."""
+    present = Counter(context.pools[vm.name].name for vm in single)
+    counts = Counter({pool.name: pool.count for pool in context.fleet.pools})
+    # The surplus VMs of a pool that has become smaller serve in place of refused ones, so the fleet goes on wanting them.
+    surplus = (present - counts).total() + len(context.by_phase.outside)
+    standing_in = min(surplus, growth.allowed.released.total())
+    for pool in (pool for pool in context.fleet.pools if pool.name in growth.refusals):
+        allowed = max(growth.allowed.count(pool.name), _highest_slot(context, pool))
+        counts[pool.name] = min(pool.count, allowed + standing_in)
+        standing_in -= max(0, counts[pool.name] - allowed)
+    return counts
+
+
+def _highest_slot(context: PlanningContext, pool: Pool) -> int:
+    """A lower count would give up a slot that has a VM."""
+    members = context.members_of(pool, context.by_phase.live) if context.fleet.identity else ()
+    slots = (slot_of(context.fleet.ref, vm.instance) for vm in members)
+    return max((slot.number for slot in slots if slot), default=0)
+
+
+def _doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
+    """Return the VMs that share their place with another one, each with the name of the one that stays.
+
+    That is the original VM, else its successor, else its substitute; but none in a zone that the spec has given up.
+    """
+    by_name = {vm.name: vm for vm in members}
+    sharing: dict[str, list[Member]] = {}
+    for vm in sorted(members, key=lambda vm: SUBSTITUTE_FOR in vm.instance.tags):
+        if name := vm.instance.tags.get(SUBSTITUTE_FOR) or vm.instance.tags.get(REPLACES):
+            sharing.setdefault(name, [by_name[name]] if name in by_name else []).append(vm)
+    excluded = context.fleet.placement.excluded
+    found: dict[str, str] = {}
+    for group in sharing.values():
+        stays, *others = sorted(group, key=lambda vm: vm.instance.zone in excluded)
+        found |= {vm.name: stays.name for vm in others}
+    return found

@@ -1,0 +1,46 @@
+"""The old VMs of a migration count for the approval of an edit."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.harness.migrating_fleet import MigratingFleet
+
+pytestmark = pytest.mark.slow
+
+
+def test_edit_during_a_migration() -> None:
+    """After an edit from 16 replicas to 2, no further old VM is switched off until that is approved."""
+    web = MigratingFleet(16)
+    web.until(lambda: web.old_names("deallocate"))
+    assert not any(one.report.plan.approval for one in web.passes)
+    on = web.old_on
+    web.edit(replicas=2)
+    web.run(10)
+    assert (web.old_on, web.sent("delete"), web.stalled) == (on, [], "ApprovalNeeded")
+    web.least = 2
+    web.approve()
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 2)
+
+
+def test_migration_to_far_fewer_vms() -> None:
+    """A migration from 16 VMs to 2 begins after one approval, and needs no second one."""
+    web = MigratingFleet(16, replicas=2)
+    web.run(10)
+    assert (web.old_requests, web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 2)
+
+
+def test_way_back() -> None:
+    """The way back deletes none of 12 new VMs before its approval, although it would delete few at a time."""
+    web = MigratingFleet(12, update={"maxSurge": 4})
+    web.converge()
+    web.edit(migration="Back")
+    web.run(8)
+    assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.converge()
+    assert (web.vms, len(web.old_serving)) == ({}, 12)
