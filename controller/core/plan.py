@@ -24,6 +24,7 @@ from controller.core.cost import planning as cost
 from controller.core.disruption import (
     marking,
     operations,
+    promised_places,
     quarantine,
     record_updates,
     replacement,
@@ -258,6 +259,8 @@ PHASES = (
     PlanPhase("drain VMs before their deletion", Mode.NORMAL, scale_in_drain.drain_first),
     # After replacements and drains: it stores their disruption records, and ends those that no phase has continued.
     PlanPhase("begin new disruptions and record all", Mode.NORMAL, record_updates.update_records),
+    # After replacements: it records what their deletions leave behind.
+    PlanPhase("record vacated places", Mode.NORMAL, promised_places.record_deletions),
     # After replacements, which put failed VMs into its record, and after the disruption records: their stages tell which drains are over.
     PlanPhase(
         "begin and end quarantines", Mode.NORMAL, quarantine.advance, applies=quarantine.is_in_use

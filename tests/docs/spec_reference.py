@@ -29,7 +29,7 @@ WITHOUT_EFFECT: Mapping[str, str] = {
 
 AT_VALIDATION: Mapping[str, str] = {
     "Quorum.voters": "the planner counts the existing VMs",
-    "Quorum.zoneLossSafe": "the planner spreads VMs evenly, but does not count the votes in each zone",
+    "Quorum.zoneLossSafe": "with either value, replacements and scale-ins keep a majority outside each zone",
 }
 """Fields that are used only when a spec is validated, and what the planner does instead."""
 

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.reasons import Blocked, Reason
     from controller.core.model.serials import OpenSerials
+    from controller.core.placement.successor_places import Awaited
     from controller.core.protection.deletion_blockers import DeletionBlockers
     from controller.core.scaling.victims import DeletionGuard
     from controller.spec.values import Fleet, Pool, PoolVersion
@@ -112,11 +113,15 @@ class Decisions:
         undeleted_failures: VMs that are off and replaced, but cannot be deleted yet.
         replacing: VMs in whose place others are created, with the reason.
         sources: What the new VMs of pools with a rollout are created from, by pool name.
+        awaited: The successors whose places must keep the promises of the spec.
+        avoided: The domains that get no new VM, by pool name.
     """
 
     undeleted_failures: tuple[Member, ...] = ()
     replacing: Mapping[str, Reason] = field(default_factory=dict)
     sources: Mapping[str, Source] = field(default_factory=dict)
+    awaited: Awaited | None = None
+    avoided: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
 UNDECIDED = Decisions()

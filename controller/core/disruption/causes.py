@@ -13,10 +13,12 @@ from controller.core.disruption import (
     operations,
     outdated,
     progress,
+    promised_places,
     rebalance,
     repair,
     requests,
     slots,
+    template_trial,
     windows,
 )
 from controller.core.disruption.budget import budget_of, restarts_with_substitute
@@ -177,6 +179,10 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
     one = outdated.with_permitted_template(context, one)
     one = one.hindered(_lacking_helper(context, one), Effect.FORBIDS, needs_person=True)
+    if one.action is Action.REPLACE:
+        one = one.hindered(
+            promised_places.obstacle(context, one.member, one.reason), Effect.FORBIDS
+        )
     if context.observed.costs and one.action is Action.REPLACE:
         one = _within_cost(context, one)
     elif context.observed.costs and one.reason in _PLANNED_RESTARTS:
@@ -269,6 +275,8 @@ def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
     is_in_suspect = context.topology.domain_of(one.member) == suspect
     if suspect and one.is_imminent and context.fleet.grows_after_zone_loss and not is_in_suspect:
         # Azure evicts it anyway, and its successor is created in a zone that works.
+        return None
+    if suspect and template_trial.is_part(context, one):
         return None
     if suspect and (serves or is_in_suspect or (_is_starting(context, one) and not is_overridden)):
         return Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))

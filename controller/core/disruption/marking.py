@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import promised_places
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.causes import URGENCY, find_candidates
@@ -110,7 +111,7 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
 def choose_substituted(context: PlanningContext, draft: PlanDraft) -> None:
     """Decide in place of which VMs the scaling creates others."""
     replacing = substituted(context)
-    draft.decisions = replace(draft.decisions, replacing=replacing)
+    draft.decisions = promised_places.with_replacing(context, draft.decisions, replacing)
     draft.substituted = tuple(replacing)
 
 

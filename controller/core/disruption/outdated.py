@@ -8,6 +8,7 @@ from datetime import timedelta
 from itertools import islice
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import promised_places
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.order import in_order
 from controller.core.model.availability import Answer
@@ -116,7 +117,8 @@ def _within_step(
 
     def rank(one: Member) -> tuple[bool, ...]:
         is_down = _is_long_unhealthy(context, one) or one.name in context.unreached
-        return not changing.get(one.name), not is_down, one.name not in changing
+        is_kept = promised_places.obstacle(context, one, Reason.DRIFTED) is not None
+        return not changing.get(one.name), not is_down, is_kept, one.name not in changing
 
     ordered = in_order(context, others, rank)
     return {one.name for one in islice(ordered, count)}

@@ -6,16 +6,20 @@ A VM is marked only if the planner would create the right one in its place, and 
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from datetime import timedelta
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from controller.core.context.planning_context import Decisions, once_per_context
+from controller.core.context.plan_draft import PlanDraft
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import promised_places
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.disruption.order import in_order
 from controller.core.disruption.outdated import after_rollout
 from controller.core.disruption.pace import read_pace
+from controller.core.lifecycle import failed_instances
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.placement import spot_mix, spread
@@ -272,18 +276,14 @@ def _is_better(
     cells = _trial(context, pool, chosen)
     if len(cells) != len(chosen):
         return False
+    if reason is Reason.SPOT_RETURN:
+        return all(cell.priority is Priority.SPOT for cell in cells)
     move = Counter(cell.domain for cell in cells)
     move.subtract(context.domains(chosen))
     own, every = (
         context.domains(members.active(context, pool)),
         context.domains(context.by_phase.active),
     )
-    if reason is Reason.SPOT_RETURN:
-        limit = context.fleet.placement.max_skew
-        is_even = all(
-            _skew(context, one + move) <= max(limit, _skew(context, one)) for one in (own, every)
-        )
-        return is_even and all(cell.priority is Priority.SPOT for cell in cells)
     regular = sum(one.instance.priority is Priority.REGULAR for one in chosen)
     if sum(cell.priority is Priority.REGULAR for cell in cells) > regular + _lacking_regular(
         context, pool
@@ -326,13 +326,12 @@ def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell)
 def _trial(context: PlanningContext, pool: Pool, chosen: Sequence[Member]) -> list[Cell]:
     """Return where the planner would create VMs of a pool if these did not count."""
     names = {one.name for one in chosen}
-    decisions = Decisions(
-        replacing=dict.fromkeys(names, Reason.MISPLACED),
-        sources=sources.find_sources(context, names),
-    )
-    trial = context.with_decisions(decisions)
-    changes = scaling.scale(
-        trial, [one for one in context.by_phase.active if one.name not in names]
-    )
+    # Failed creations that cannot be deleted may stop all creations.
+    draft = PlanDraft()
+    failed_instances.plan_removal(context, draft)
+    decisions = replace(draft.decisions, sources=sources.find_sources(context, names))
+    replacing = dict.fromkeys(names, Reason.MISPLACED)
+    trial = context.with_decisions(promised_places.with_replacing(context, decisions, replacing))
+    changes = scaling.scale(trial, [member for member in draft.active if member.name not in names])
     placed = (change.placed for change in changes if change.pool is pool and change.placed)
     return [choice.cell for one in placed for choice in one.choices]

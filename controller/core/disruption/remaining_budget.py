@@ -44,6 +44,7 @@ _OTHER_LISTS = (
     tags.SUCCESSORS,
     tags.NAMING,
     tags.GONE,
+    tags.VACATED,
 )
 _FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
 _STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")

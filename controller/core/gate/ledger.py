@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.work import is_overdue
 from controller.core.gate.counts import count_serving
+from controller.core.gate.kept_promises import KeptPromises, for_scale_in_of
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
@@ -46,6 +47,7 @@ class Ledger:
         sizes: How many VMs each pool has, with those that the plan creates.
         voters: The voting group; None without ``quorum``.
         keepers: The rules with which features keep VMs in a scale-in.
+        promises: The VMs by pool and domain, in a scale-in that has to keep the quorum or ``spare: Zone``.
         admitted: The proposals so far, by VM name.
         inferred: How many of them delete a VM because of its state.
         out_of_service: VMs that served, and are being drained, restarted or replaced.
@@ -62,6 +64,7 @@ class Ledger:
     sizes: Counter[str]
     voters: VotingGroup | None = None
     keepers: tuple[DeletionGuard, ...] = ()
+    promises: KeptPromises | None = None
     admitted: Mapping[str, Proposal] = field(default_factory=dict)
     inferred: int = 0
     out_of_service: tuple[Member, ...] = ()
@@ -97,6 +100,7 @@ class Ledger:
             counts=self.counts.without(member),
             voters=self.voters.without(member) if self.voters and is_voter else self.voters,
             keepers=tuple(keeper.without(member) for keeper in self.keepers),
+            promises=self.promises.without(member) if self.promises and pool else self.promises,
             out_of_service=self.out_of_service + (member,) * self._is_a_change(proposal),
         )
 
@@ -111,17 +115,6 @@ class Ledger:
             record.drained_at is not None and proposal.reason not in REPAIRS
         )
         return has_served or self.voters is not None
-
-    def available_by_domain(self, pool: str | None) -> Counter[str]:
-        """Count the available VMs of a pool, or of the fleet, in each zone or fault domain."""
-        context = self.context
-        return context.domains(
-            member
-            for member in context.by_phase.active
-            if self.counts.serving.get(member.name) is Answer.YES
-            and member.name not in self.admitted
-            and pool in {None, context.pools[member.name].name}
-        )
 
 
 def open_ledger(context: PlanningContext, members: Sequence[Member] = ()) -> Ledger:
@@ -146,9 +139,12 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
         for member in context.by_phase.active
         if member.name in context.decisions.replacing and member.name not in names
     )
+    only_substitutes = substitutes.guards(context, counted)
     keepers: tuple[DeletionGuard, ...] = (
-        *substitutes.guards(context, counted),
+        *only_substitutes,
         *last_proven.guards(context),
         *(keeper for rule in context.scale_in_rules if (keeper := rule(context))),
     )
-    return replace(open_ledger(context, (*counted, *replaced)), keepers=keepers)
+    # Without its substitutes, a fleet is what it was before.
+    promises = None if only_substitutes else for_scale_in_of(context, counted)
+    return replace(open_ledger(context, (*counted, *replaced)), keepers=keepers, promises=promises)

@@ -118,6 +118,11 @@ def _majority(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return _for_action(voters.shortage(proposal.member, stays=stays), proposal)
 
 
+def _promises(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """The quorum and ``spare: Zone`` survive the loss of a domain. For replacements, ``promised_places`` decides before the mark."""
+    return ledger.promises.blocker(proposal.member) if ledger.promises else None
+
+
 def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
     if found is None or proposal.deletes:
         return found
@@ -221,6 +226,7 @@ RULES = (
     Rule(_kept_by_feature, Kind.SCALE_IN),
     Rule(_one_voter, _SHRINKING),
     Rule(_majority, _SHRINKING | WORK),
+    Rule(_promises, Kind.SCALE_IN),
     # What it must get in return.
     Rule(_has_successor, Kind.DISRUPTION),
     Rule(_successor_fits, WORK),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.guard import autoscale, disruption
+from controller.core.guard import autoscale, disruption, promises
 from controller.core.guard import cost as guard_cost
 from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.model.availability import Phase, classify
@@ -208,7 +208,8 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     replaced = disruption.replaced_names(plan)
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
-    if plan.creates and after > fleet.count + max(0, surge) + lost:
+    is_above = bool(plan.creates) and after > fleet.count + max(0, surge) + lost
+    if is_above and not promises.is_move(fleet, observed.owned, plan, fleet.pools[0]):
         yield f"the fleet would have {after} VMs; the spec wants {fleet.count}"
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
@@ -231,7 +232,8 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
             for member in observed.owned
         )
         after = staying + created[pool.name]
-        if created[pool.name] and after > pool.count + surge[pool.name]:
+        is_above = created[pool.name] > 0 and after > pool.count + surge[pool.name]
+        if is_above and not promises.is_move(fleet, observed.owned, plan, pool):
             yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.count}"
     unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
     for name in unknown:

@@ -52,16 +52,41 @@ def creations(
             if context.pools[member.name] is pool and member.name in failed
         ]
         marked = _without_successor(context, pool)
-        if not (replaced or marked or any(choice.is_earlier for choice in choices.choices)):
+        is_special = any(choice.is_earlier or choice.is_move for choice in choices.choices)
+        if not (replaced or marked or is_special):
             steps += _additions(context, pool, choices.choices, names)
             continue
-        # The last ones are the substitutes. Only their tag tells a later scale-in which VMs are surplus.
-        lost = len(choices.choices) - min(len(marked), _lacking_substitutes(context, pool))
+        matches = _matches(context, pool, choices.choices, replaced, marked)
         for number, choice in enumerate(choices.choices):
-            candidates = (replaced or marked) if number < lost else marked
-            match = _replaced_by(choice, candidates) if candidates else None
-            steps.append(_create(context, pool, choice, next(names), match))
+            steps.append(_create(context, pool, choice, next(names), matches.get(number)))
     return steps
+
+
+def _matches(
+    context: PlanningContext,
+    pool: Pool,
+    choices: Sequence[PlacementChoice],
+    failed: list[Member],
+    marked: list[Member],
+) -> dict[int, Member]:
+    """Return the failed or marked VM that each new VM replaces, by its position among the choices."""
+    # Only the tag of a substitute tells a later scale-in which VMs are surplus.
+    substitutes = min(len(marked), _lacking_substitutes(context, pool))
+    numbers = [number for number, choice in enumerate(choices) if not choice.is_move]
+    found: dict[int, Member] = {}
+    # A marked VM is kept unless its successor has a right place, and its own domain always is one.
+    for number in reversed(numbers):
+        domain = choices[number].cell.domain
+        at_home = [vm for vm in marked if context.topology.domain_of(vm) == domain]
+        if at_home and len(found) < substitutes:
+            found[number] = _replaced_by(choices[number], at_home)
+            marked.remove(found[number])
+    others = [number for number in numbers if number not in found]
+    lost = len(numbers) - substitutes
+    for position, number in enumerate(others):
+        if candidates := (failed or marked) if position < lost else marked:
+            found[number] = _replaced_by(choices[number], candidates)
+    return found
 
 
 def _additions(
@@ -226,6 +251,7 @@ def _create(
     zone, fault_domain = _place(context, choice.cell)
     source = context.decisions.sources.get(pool.name, _FROM_SPEC)
     earlier = source.earlier if choice.is_earlier else None
+    otherwise = Reason.SCALE_IN if choice.is_move else _SCALE_OUT
     return Create(
         name[0],
         pool.name,
@@ -233,7 +259,7 @@ def _create(
         fault_domain,
         choice.size.name,
         choice.cell.priority,
-        _reason(context, replaced) if replaced else _SCALE_OUT,
+        _reason(context, replaced) if replaced else otherwise,
         f"{choice.why}; it gets the last proven template" if earlier else choice.why,
         choice.runner_up,
         replaces=replaced.name if replaced else None,

@@ -81,6 +81,7 @@ class Prevented(StrEnum):
     NOT_OFFERED = "NotOffered"
     QUOTA = "Quota"
     SPREAD = "Spread"
+    PROMISE = "Promise"
     DOMAIN_CAP = "DomainCap"
     SET_LIMIT = "SetLimit"
     COST_LIMIT = "CostLimit"

@@ -216,6 +216,26 @@ class PoolOfferings:
             return min(ending, key=lambda one: (str(one.until), one.detail))
         return min(known, key=lambda one: one.reason is not Prevented.QUOTA, default=None)
 
+    def refusal_in(self, zone: str | None) -> Blocked | None:
+        """Return why no VM of the pool can even be tried in a zone; None if one can."""
+        spot = self.pool.spot
+        priorities = [_SPOT] if spot else []
+        if (
+            not spot
+            or spot.fallback_to_regular
+            or spot.base_regular
+            or spot.regular_percentage_above_base
+        ):
+            priorities.append(Priority.REGULAR)
+        found = (
+            self.refusal(size, zone, priority)
+            for size in self.pool.sizes
+            for priority in priorities
+        )
+        if any(refusal is None or refusal.reason is Prevented.PROBING for refusal in found):
+            return None
+        return self.first_refusal(zone, priorities[0])
+
     def choose(
         self, zone: str | None, priority: Priority, budget: QuotaBudget, present: Counter[str]
     ) -> SizeChoice | str | Blocked:

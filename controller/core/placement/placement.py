@@ -53,7 +53,8 @@ class PlacementRequest:
 class PlacementChoice:
     """The cell and size of one new VM, and why. ``runner_up`` describes the second-best domain.
 
-    ``is_earlier``: it gets the last proven template, not that of the spec.
+    ``is_earlier``: it gets the last proven template, not that of the spec. ``is_move``: it is created beyond the count,
+    so that a scale-in can delete another VM in a fuller domain.
     """
 
     cell: Cell
@@ -61,6 +62,7 @@ class PlacementChoice:
     why: str
     runner_up: str
     is_earlier: bool = False
+    is_move: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +81,9 @@ def place(request: PlacementRequest, units: int, budget: QuotaBudget) -> Placeme
     last = _place_evenly(request, units, budget)
     choices, blocked = last.choices, list(last.blocked)
     while lacking := [one for one in blocked if one.reason is Prevented.QUOTA]:
-        request = _after(request, last.choices, budget)
+        # Without the sizes whose quota is used up.
+        offers = replace(request.offers, spent=budget.copy())
+        request = replace(after_choices(request, last.choices), offers=offers)
         if not _has_offers(request):
             break
         last = _place_evenly(request, len(lacking), budget)
@@ -91,17 +95,16 @@ def place(request: PlacementRequest, units: int, budget: QuotaBudget) -> Placeme
     return PlacementResult(choices, tuple(blocked))
 
 
-def _after(
-    request: PlacementRequest, choices: Sequence[PlacementChoice], budget: QuotaBudget
+def after_choices(
+    request: PlacementRequest, choices: Sequence[PlacementChoice]
 ) -> PlacementRequest:
-    """Return the request for further VMs, without the sizes whose quota is used up."""
+    """Return the request for further VMs."""
     counts = Counter(request.layout.counts)
     counts.update(choice.cell for choice in choices)
     gained = Counter(choice.cell.domain for choice in choices)
     return replace(
         request,
         layout=replace(request.layout, counts=counts),
-        offers=replace(request.offers, spent=budget.copy()),
         sizes=request.sizes + Counter(choice.size.name.lower() for choice in choices),
         domain_room={name: room - gained[name] for name, room in request.domain_room.items()},
     )

@@ -17,7 +17,7 @@ from controller.core.model.availability import (
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection import disruption_blockers
-from controller.core.rollout import members, outage, versions
+from controller.core.rollout import members, outage, second_try, versions
 from controller.core.rollout.progress import MAX_COUNTED, Pause, State
 from controller.spec.values import Action, OnFailure, ReplacePolicy
 from providers.azure_errors import AllocationFailure, allocation_failure
@@ -59,20 +59,24 @@ def is_watched(context: PlanningContext, pool: Pool, progress: Progress) -> bool
 def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping[str, datetime]:
     """Return the new VMs that do not serve, each with the time from which it has failed.
 
-    VMs that a person has switched off, that Azure does not show, or that suffer from an outage do not fail. Creations have a
-    timeout of their own.
+    VMs that a person has switched off, that Azure does not show, or that suffer from an outage do not fail, except one that tries
+    the template in place of a VM that was down. Creations have a timeout of their own.
     """
-    if not is_watched(context, pool, progress) or outage.affects_old_vms(context, pool):
+    if not is_watched(context, pool, progress):
         return {}
-    suspect = outage.failing_domains(context)
+    is_outage, suspect = outage.affects_old_vms(context, pool), outage.failing_domains(context)
+    tried = second_try.tried_domains(context, pool)
     return {
-        one.name: _fails_at(context, one)
+        one.name: _fails_at(context, one, is_trial=domain in tried)
         for one in members.updated(context, pool, progress)
         if context.health[one.name] is not Answer.YES
         and classify(one.instance, context.now) is not Phase.CREATING
         and members.is_new(one, progress)
         and not is_excused(context, one)
-        and context.topology.domain_of(one) not in suspect
+        and (
+            (domain := context.topology.domain_of(one)) in tried
+            or not (is_outage or domain in suspect)
+        )
     }
 
 
@@ -88,7 +92,7 @@ def is_excused(context: PlanningContext, member: Member) -> bool:
     return bool(is_restarted or is_unseen or is_off or is_unheard)
 
 
-def _fails_at(context: PlanningContext, member: Member) -> datetime:
+def _fails_at(context: PlanningContext, member: Member, *, is_trial: bool) -> datetime:
     deadline = progress_deadline(context.fleet)
     grace = min(deadline, grace_period(context.fleet))
     started = min(member.instance.created_at or context.since(member), context.now)
@@ -98,7 +102,8 @@ def _fails_at(context: PlanningContext, member: Member) -> datetime:
     record = context.disruption_records.get(member.name)
     if record is not None and record.reason is Reason.FAILED:
         return context.now
-    return max(started + deadline, context.since(member) + grace, after_outage)
+    due = max(started + deadline, context.since(member) + grace)
+    return due if is_trial else max(due, after_outage)
 
 
 def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:
@@ -125,7 +130,8 @@ def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> 
     new = [one for one in members.updated(context, pool, progress) if members.is_new(one, progress)]
     failed = [one for one in new if one.name in due and due[one.name] <= context.now]
     never_ran = _failed_creations(context, pool, progress)
-    progress, uncounted = _counted(context, progress, new, [*failed, *never_ran])
+    telling = _telling(context, pool, progress, [*failed, *never_ran])
+    progress, uncounted = _counted(context, progress, new, telling)
     count = progress.failed + uncounted
     every = len(new) + max(0, count - len(failed))
     # A second VM shows that the first did not fail by chance. If the first must stay, there is no second.
@@ -134,6 +140,16 @@ def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> 
     if count and is_certain and 100 * count > FAILED_PERCENT * every:
         return _stopped(context, replace(progress, failed=count))
     return progress
+
+
+def _telling(
+    context: PlanningContext, pool: Pool, progress: Progress, failed: list[Member]
+) -> list[Member]:
+    """Return the failures that count. Those in one domain where old VMs are down, too, can be the first but never the second."""
+    domains = context.domains(failed).keys()
+    if len(domains) != 1 or not domains <= second_try.doubtful_domains(context, pool):
+        return failed
+    return [] if progress.failed else failed[:1]
 
 
 def _gets_no_successor(

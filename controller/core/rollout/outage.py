@@ -12,6 +12,7 @@ from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.tags import SUBSTITUTE_FOR
+from controller.core.placement.vacated import read_vacated
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import edits, members
 from controller.core.rollout.progress import State
@@ -46,6 +47,8 @@ def half_down(context: PlanningContext) -> frozenset[str]:
     if not found:
         return frozenset()
     down, every = context.domains(found), context.domains(context.by_phase.active)
+    # A VM that a new template has replaced remains a sign beside those that are left.
+    down.update(read_vacated(context.observed).down.intersection(down))
     unseen = context.domains(one for one in found if _is_unseen(context, one))
     failing = (
         name
@@ -86,13 +89,18 @@ def suspect_words(context: PlanningContext, domain: str) -> str:
 def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
     """Whether more than a fifth of the VMs with a proven template are down, in a pool or in the fleet."""
     unproven = _unproven(context)
-    down = {one.name for one in _down(context)} - unproven
+    down = {member.name for member in old_vms_down(context)}
     groups = (members.active(context, pool), context.by_phase.active) if down else ()
     for group in groups:
         old = [one for one in group if one.name not in unproven]
         if 100 * sum(one.name in down for one in old) > OUTAGE_PERCENT * len(old):
             return True
     return False
+
+
+def old_vms_down(context: PlanningContext) -> Sequence[Member]:
+    """Return the VMs with a proven template that should serve and certainly do not."""
+    return [member for member in _down(context) if member.name not in _unproven(context)]
 
 
 @once_per_context

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Create
     from controller.spec.values import Fleet
 
+_BEYOND_COUNT = frozenset({Reason.WARM_POOL, Reason.SCALE_IN})
 WAITS_FOR_DELETION = "it waits until other VMs are being deleted"
 """Why a creation is postponed together with a deletion."""
 
@@ -57,5 +58,5 @@ def split_creations(steps: Sequence[Create], missing: Mapping[str, int]) -> Crea
     for step in steps:
         has_room = room[step.pool] > 0
         room[step.pool] -= has_room
-        (ready if has_room or step.reason is Reason.WARM_POOL else waiting).append(step)
+        (ready if has_room or step.reason in _BEYOND_COUNT else waiting).append(step)
     return CreationBatch(tuple(ready), tuple(waiting))

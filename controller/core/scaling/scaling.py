@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import pending_deletions
+from controller.core.gate import kept_promises
 from controller.core.gate.gate import Gate, ScaleInTrial
 from controller.core.gate.ledger import ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
@@ -25,6 +26,7 @@ from controller.core.placement import (
     placement,
     spot_mix,
     subnet_choice,
+    successor_places,
 )
 from controller.core.placement.offerings import PoolOfferings, QuotaBudget
 from controller.core.protection import limits
@@ -34,7 +36,7 @@ from controller.core.scaling.new_budget import new_budget
 from controller.core.scaling.victim_order import VictimSelection
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -95,6 +97,7 @@ class _Round:
         created: The number of VMs placed so far with each template.
         scale_ins: The last scale-in of each pool in any round, by pool name.
         postponed: Substitutes of the pool in turn that wait for the missing VMs of other pools.
+        moves: How many VMs each domain may get, if they are created for a scale-in.
     """
 
     context: PlanningContext
@@ -109,6 +112,7 @@ class _Round:
     created: list[tuple[Pool, int]] = field(default_factory=list)
     scale_ins: dict[str, _ScaleIn] = field(default_factory=dict)
     postponed: int = 0
+    moves: Mapping[str, int] | None = None
 
     def others(self, pool: Pool) -> Counter[str]:
         """Return the VMs of all other pools by domain."""
@@ -326,10 +330,31 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
         return _grow_beside_unclaimed(current, pool, missing)
     present = current.context.domains(members)
     change = _shrink(current, pool, -missing) if missing else PoolChange(pool, present, present)
+    if not change.deleted and any(found.reason is Prevented.PROMISE for found in change.blocked):
+        change = _move_first(current, change)
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
         return change
     return replace(change, blocked=(*change.blocked, block_unclaimed(beside, 0)))
+
+
+def _move_first(current: _Round, kept: PoolChange) -> PoolChange:
+    """Add new VMs in emptier domains to a scale-in that waits for them."""
+    context, pool = current.context, kept.pool
+    room = kept_promises.moves(context, current.active, pool)
+    units = kept_promises.at_a_time(context, pool, room)
+    if not units:
+        return kept
+    change = _grow(replace(current, moves=room), pool, units)
+    # A domain that has enough VMs is not at a cap of the spec.
+    reasons = (found for found in change.blocked if found.reason is not Prevented.DOMAIN_CAP)
+    choices = tuple(
+        replace(choice, is_move=True, why=f"the scale-in needs it first; {choice.why}")
+        for choice in (change.placed.choices if change.placed else ())
+    )
+    return replace(
+        kept, placed=placement.PlacementResult(choices, ()), blocked=(*kept.blocked, *reasons)
+    )
 
 
 def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolChange:
@@ -454,11 +479,38 @@ def _create(
         ),
         domain_room={name: room - taken[name] for name, room in _domain_room(current).items()},
     )
-    placed = placement.place(request, fitting, current.budget)
+    placed = _place(current, pool, request, fitting, before)
     current.take_room(version, len(placed.choices))
     after = present + Counter(choice.cell.domain for choice in placed.choices)
     blocked = (*placed.blocked, *returning, *no_room)
     return PoolChange(pool, after, after, placed=placed, blocked=blocked)
+
+
+def _place(
+    current: _Round,
+    pool: Pool,
+    request: placement.PlacementRequest,
+    units: int,
+    before: Sequence[PlacementChoice],
+) -> PlacementResult:
+    """Place VMs where the promises of the spec allow them, after all that this round has placed."""
+    context = current.context
+    awaited, avoided = context.decisions.awaited, context.decisions.avoided.get(pool.name, ())
+    if current.moves is not None:
+        room = {name: current.moves.get(name, 0) for name in context.topology.eligible}
+        for name, number in Counter(choice.cell.domain for choice in before).items():
+            room[name] -= number
+        return placement.place(successor_places.within(request, room), units, current.budget)
+    request = successor_places.within(request, dict.fromkeys(avoided, 0))
+    if awaited is None:
+        return placement.place(request, units, current.budget)
+    for change in current.changes:
+        awaited = awaited.after(change.pool.name, change.placed.choices if change.placed else ())
+    lacking = (
+        pool.count - len(context.members_of(pool, current.active)) - len(before) - current.postponed
+    )
+    awaited = awaited.after(pool.name, before)
+    return successor_places.place(request, units, current.budget, awaited, lacking)
 
 
 def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[PlacementChoice]) -> Layout:

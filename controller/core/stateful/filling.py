@@ -145,7 +145,9 @@ class _Filler:
         if result and result.choices:
             why = f"{'its disks are' if bound else 'it was'} in {topology.name(home or '')}"
             return replace(result.choices[0], why=f"{where}: {why}", runner_up="")
-        if not (result and bound):
+        awaited = self._context.decisions.awaited
+        is_successor = awaited is not None and home in awaited.origins_of(vacancy.pool.name)
+        if not (result and (bound or is_successor)):
             result = self._in(vacancy, topology.eligible)
         if result.choices:
             return replace(result.choices[0], why=f"{where}: {result.choices[0].why}")

@@ -22,6 +22,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.NOT_OFFERED: "use other sizes or zones",
     Prevented.QUOTA: "request more quota, or add a size of another family",
     Prevented.SPREAD: "wait for capacity, raise the limit, or use `Relax`",
+    Prevented.PROMISE: "wait for capacity, add sizes, or add the zone to `placement.exclude`",
     Prevented.DOMAIN_CAP: "raise the limit, or lower `replicas`",
     Prevented.SET_LIMIT: "split the fleet",
     Prevented.COST_LIMIT: "raise the limit, use fewer or cheaper VMs, or supply what is unknown",

@@ -13,7 +13,7 @@ from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.core.scaling import batches
-from controller.spec.values import Quorum, ScaleIn, VictimOrder
+from controller.spec.values import Placement, Quorum, ScaleIn, VictimOrder
 from providers.base import Health, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_lock, a_member, a_pool, members_in, observed
 
@@ -26,7 +26,7 @@ def shrunk(healthy: int, unhealthy: int, left: int, **more: Any) -> Plan:
     members += [a_member(50 + n, **UNHEALTHY) for n in range(unhealthy)]
     members += [a_member(90, **more)] if more else []
     scale_in = ScaleIn(VictimOrder.SPREAD_FIRST)
-    fleet = a_fleet(left, quorum=Quorum(), scale_in=scale_in)
+    fleet = a_fleet(left, quorum=Quorum(), scale_in=scale_in, placement=Placement(("1",)))
     return plan(fleet, observed(members), Memory(), NOW)
 
 
@@ -94,7 +94,7 @@ def test_one_change_at_a_time(state: ProvisioningState, kept: list[str]) -> None
 def test_batch_is_one_voter() -> None:
     """Of several voters that may be deleted, one is deleted per pass."""
     fleet = a_fleet(3, quorum=Quorum())
-    made = plan(fleet, observed(members_in({"1": 5})), Memory(), NOW)
+    made = plan(fleet, observed(members_in({"1": 2, "2": 2, "3": 1})), Memory(), NOW)
     assert len(made.victims) == 2
     assert batches.delete_batch(fleet, made) == made.victims[:1]
 

@@ -88,17 +88,16 @@ def test_young_successor_is_not_replaced() -> None:
 
 @pytest.mark.slow
 def test_suspect_zone_is_left_alone() -> None:
-    """L26: while two of the four VMs of a zone are unhealthy, neither repair nor a rollout touches a VM there."""
+    """L26: while two of the four VMs of a zone are unhealthy, none is repaired, and a new template is tried on one."""
     web = RunningFleet(replicas=12, repair={"graceMinutes": 1}, update=quick())
     for name in [name for name, one in web.vms.items() if one.zone == "2"][:2]:
         web.region.make_unhealthy(name)
     web.run(10)
     assert "ZoneSuspect" in web.waits
-    web.edit(NEW)
-    web.run(20)
     assert web.requests == []
-    web.edit(placement={**ZONES, "exclude": ["2"]})
+    web.edit(NEW)
     web.until(lambda: web.sent("delete"), 20)
+    assert [request.zone for request in web.sent("create", "delete")] == ["2", "2"]
 
 
 @pytest.mark.slow

@@ -1,0 +1,242 @@
+"""A voluntary replacement makes no promise of the spec worse than it is, judged by the fleet once the successor runs.
+
+A VM whose successor has no right place is kept. Placement learns which VMs wait for a successor, also those that were deleted first.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.gate import kept_promises
+from controller.core.gate.promises import Promises, moved
+from controller.core.model import tag_values, tags
+from controller.core.model.reasons import Reason
+from controller.core.model.topology import for_scale_in
+from controller.core.placement.offerings import PoolOfferings
+from controller.core.placement.successor_places import Awaited, refusal
+from controller.core.placement.vacated import Vacated, read_vacated
+from controller.core.rollout import advance, failures, members, outage, second_try
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from controller.core.context.plan_draft import PlanDraft
+    from controller.core.context.planning_context import Decisions, PlanningContext
+    from controller.core.gate.promises import Counts
+    from controller.core.model.observed import Member
+    from controller.core.model.reasons import Blocked
+    from controller.spec.values import Pool
+
+_VOLUNTARY = frozenset(
+    {Reason.ASKED, Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN}
+)
+
+
+def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
+    """Whether the successor of a VM must keep the promises. A VM that does not work is as good as missing."""
+    identity = context.fleet.identity
+    is_given_up = identity is not None and member.instance.zone in identity.lost_zones
+    if reason not in _VOLUNTARY or is_given_up or kept_promises.is_broken(context, member):
+        return False
+    pool, domain = _place(context, member)
+    return domain not in _tried_elsewhere(context).get(pool, ())
+
+
+def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+    """Return why a VM is not replaced: its successor is, or would be, where it weakens a promise."""
+    if not is_bound(context, member, reason):
+        return None
+    (pool, origin), counts = _place(context, member), _standing(context)
+    if successor := _successors(context).get(member.name):
+        target = context.topology.domain_of(successor)
+        before = moved(counts, pool, target, origin)
+        promise = _promises(context).broken_by_move(before, pool, origin, target)
+        return refusal(context.topology, origin, promise, None) if promise else None
+    return context.cached(
+        (obstacle, pool, origin),
+        lambda facts: _without_place(facts, member),
+    )
+
+
+def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that only domains in which a successor would weaken a promise can take one."""
+    topology, counts = context.topology, _standing(context)
+    pool, origin = context.pools[member.name], topology.domain_of(member)
+    if _total(counts, pool) > pool.count:
+        return kept_promises.without_successor(context, member)
+    offers = _offers(context, pool)
+    if origin in topology.eligible and not offers.refusal_in(topology.place_of(origin)):
+        return None
+    # A slot returns to its own domain.
+    is_tied = context.fleet.identity is not None and origin in _promises(context).domains
+    broken = [
+        _promises(context).broken_by_move(counts, pool.name, origin, target)
+        or ("the place of its slot" if is_tied else None)
+        for target in topology.eligible
+        if not offers.refusal_in(topology.place_of(target))
+    ]
+    if not (broken and broken[0] and all(broken)):
+        return None
+    return refusal(topology, origin, broken[0], offers.refusal_in(topology.place_of(origin)))
+
+
+def _offers(context: PlanningContext, pool: Pool) -> PoolOfferings:
+    progress = advance.advance(context).get(pool.name)
+    if version := progress and members.wanted_version(context, pool, progress):
+        pool = replace(pool, template=version.template, sizes=version.sizes)
+    return PoolOfferings(pool, context.observed.catalog, context.memory)
+
+
+def with_replacing(
+    context: PlanningContext, decisions: Decisions, replacing: Mapping[str, Reason]
+) -> Decisions:
+    """Return the decisions with the VMs that are being replaced, and with what follows for the places of new VMs."""
+    awaited, avoided = _awaited(context, replacing), _avoided_domains(context)
+    return replace(decisions, replacing=replacing, awaited=awaited, avoided=avoided)
+
+
+def _awaited(context: PlanningContext, replacing: Mapping[str, Reason]) -> Awaited | None:
+    """Return the successors that are still to be created, if these VMs are being replaced; None if there are none."""
+    waiting = (
+        member
+        for member in (context.by_phase.active if replacing else ())
+        if member.name in replacing and member.name not in _successors(context)
+        if is_bound(context, member, replacing[member.name])
+    )
+    origins = _count(context, waiting) + _vacancies(context)
+    return Awaited(_promises(context), _standing(context), origins) if origins else None
+
+
+@once_per_context
+def _avoided_domains(context: PlanningContext) -> Mapping[str, frozenset[str]]:
+    """Return the domains in which each pool gets no VM, because its new template is to be tried in another one."""
+    found: dict[str, frozenset[str]] = {}
+    for pool, progress in advance.running(context):
+        doubtful = _tried_elsewhere(context).get(pool.name, frozenset())
+        new = members.updated(context, pool, progress) if doubtful else ()
+        if any(members.is_healthy(context, member) for member in new):
+            # The template works. Only the successor of a VM that has just failed goes elsewhere.
+            due = failures.failing(context, pool, progress)
+            failed = (vm for vm in new if vm.name in due and due[vm.name] <= context.now)
+            doubtful = doubtful.intersection(context.domains(failed))
+        found[pool.name] = doubtful
+    return found
+
+
+@once_per_context
+def _tried_elsewhere(context: PlanningContext) -> Mapping[str, frozenset[str]]:
+    return {
+        pool.name: second_try.doubtful_domains(context, pool)
+        for pool, progress in advance.running(context)
+        if progress.failed
+    }
+
+
+def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
+    """Store what the successors of deleted VMs depend on, for as long as they do."""
+    stored, creating = read_vacated(context.observed), _count(context, context.by_phase.creating)
+    # A creation can still fail.
+    needed = {*_vacancies(context), *(key for key in stored.had if key[0] in _pools_in(creating))}
+    had = Counter({key: stored.had[key] for key in needed})
+    reasons = {member.name: draft.admitted[member.name].reason for member in draft.deleted}
+    for member in draft.deleted:
+        if is_bound(context, member, reasons[member.name]):
+            had |= _before_deletion(context, member)
+    down: frozenset[str] = frozenset()
+    if any(failures.is_watched(context, *rollout) for rollout in advance.running(context)):
+        deleted = (member for member in outage.old_vms_down(context) if member.name in reasons)
+        down = second_try.still_down(context, stored.down.union(context.domains(deleted)))
+    text = Vacated(had, down).text
+    if text != tag_values.read(context.observed, tags.VACATED):
+        draft.records[tags.VACATED] = text
+
+
+def _before_deletion(context: PlanningContext, member: Member) -> Counts:
+    """Count the VMs that a pool had in the domain of this one; nothing if another VM has taken its place for good."""
+    place, counts = _place(context, member), _standing(context)
+    pool, successor = context.pools[member.name], _successors(context).get(member.name)
+    if successor is None:
+        return Counter({place: counts[place]} if _total(counts, pool) <= pool.count else {})
+    is_elsewhere = _place(context, successor) != place
+    is_certain = successor not in context.by_phase.creating
+    return Counter({} if is_certain else {place: counts[place] + is_elsewhere})
+
+
+@once_per_context
+def _promises(context: PlanningContext) -> Promises:
+    # A zone that does not offer the new size still counts while it has VMs.
+    topology = for_scale_in(context.fleet, context.topology, context.by_phase.active)
+    return Promises(context.fleet, topology.eligible)
+
+
+@once_per_context
+def _standing(context: PlanningContext) -> Counts:
+    """Count the fleet as it is promised now. A VM that is being replaced counts until it has a successor, even if it is deleted."""
+    return _staying(context) + _vacancies(context)
+
+
+@once_per_context
+def _staying(context: PlanningContext) -> Counts:
+    return _count(
+        context,
+        (
+            member
+            for member in context.by_phase.active
+            if member.name not in context.lost and member.name not in _successors(context)
+        ),
+    )
+
+
+@once_per_context
+def _vacancies(context: PlanningContext) -> Counts:
+    """Count the VMs that were deleted first and have no successor yet."""
+    had, found = read_vacated(context.observed).had, Counter[tuple[str, str]]()
+    for pool in context.fleet.pools if had else ():
+        staying = _staying(context)
+        places = sorted((had - staying).elements(), key=lambda place: (staying[place], place))
+        lacking = max(0, pool.count - _total(staying, pool))
+        found.update([place for place in places if place[0] == pool.name][:lacking])
+    return found
+
+
+@once_per_context
+def _successors(context: PlanningContext) -> Mapping[str, Member]:
+    """Return the successors by the names of the VMs that they are replacing."""
+    replaced = {
+        name
+        for name, record in context.disruption_records.items()
+        if record.action is Action.REPLACE and not record.waits
+    }
+    if not replaced:
+        return {}
+    found: dict[str, Member] = {}
+    # Beyond the surplus, a tag is from an earlier replacement that was not completed. A vacancy hides a surplus VM.
+    surplus = context.surplus()
+    surplus.update(pool for pool, _ in read_vacated(context.observed).had.elements())
+    for member in reversed(context.by_phase.active):
+        old, pool = member.instance.tags.get(tags.REPLACES, ""), context.pools[member.name]
+        is_successor = old in replaced and context.pools.get(old) is pool and old not in found
+        if is_successor and member.name not in replaced and surplus[pool.name] > 0:
+            found[old] = member
+            surplus[pool.name] -= 1
+    return found
+
+
+def _place(context: PlanningContext, member: Member) -> tuple[str, str]:
+    return context.pools[member.name].name, context.topology.domain_of(member)
+
+
+def _count(context: PlanningContext, vms: Iterable[Member]) -> Counts:
+    return Counter(_place(context, member) for member in vms)
+
+
+def _pools_in(counts: Counts) -> set[str]:
+    return {pool for pool, _ in counts}
+
+
+def _total(counts: Counts, pool: Pool) -> int:
+    return sum(number for (name, _), number in counts.items() if name == pool.name)

@@ -1,0 +1,157 @@
+"""A scale-in keeps the quorum and the ``spare: Zone`` of the new count, and first moves VMs to emptier domains if it must.
+
+A move is a creation beyond the count. The scale-in then deletes one VM more.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.budget import budget_of
+from controller.core.gate.promises import Promises, moved
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.topology import for_scale_in
+from controller.core.protection.approvals import is_scale_in_unapproved
+from controller.core.rollout import outage
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.gate.promises import Counts, Survival
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool
+
+_ON_TRIAL = timedelta(hours=1)
+"""For this long a new VM holds its place although it does not work, or a scale-in would create and delete VMs without a pause."""
+
+
+def is_broken(context: PlanningContext, member: Member) -> bool:
+    """Whether Azure itself shows that a VM does not work, so that its place promises nothing."""
+    return context.health[member.name] is Answer.NO and not member.is_normal
+
+
+@dataclass(frozen=True, slots=True)
+class KeptPromises:
+    """The VMs that are left, while a scale-in chooses which ones it deletes.
+
+    ``places`` has the pool and domain of the VMs that may stay; ``present`` counts them, and ``working`` those that are known to
+    work. VMs in ``scaleIn.remove`` will not stay, and count only among all that are ``left``.
+    """
+
+    context: PlanningContext
+    promises: Promises
+    places: Mapping[str, tuple[str, str]]
+    present: Counts
+    working: Counts
+    left: Counter[str | None]
+
+    def blocker(self, member: Member) -> Blocked | None:
+        """Why a VM is kept for a promise; None if it may be deleted."""
+        survival = self.promises.survival(self.context.pools[member.name].name)
+        if survival is None or self._is_spare(member, survival):
+            return None
+        return Blocked(Prevented.PROMISE, self.words(survival))
+
+    def _is_spare(self, member: Member, survival: Survival) -> bool:
+        if member.name not in self.places and is_broken(self.context, member):
+            return True
+        promises, after = self.promises, self.without(member)
+        if promises.lacking(after.present, survival) > promises.lacking(self.present, survival):
+            return False
+        # Until the promise is kept, one surplus VM stays: without it nothing would be moved any more.
+        goes_on = after.left[survival.pool] > survival.count
+        for then, now in ((after.present, self.present), (after.working, self.working)):
+            least = promises.survivors(now, survival) if goes_on else survival.needed
+            if promises.survivors(then, survival) < min(least, survival.needed):
+                return False
+        return True
+
+    def without(self, member: Member) -> KeptPromises:
+        """Return the rule after the deletion of a VM."""
+        pool = self.context.pools[member.name].name
+        domain = self.places[member.name][1] if member.name in self.places else None
+        works = self.context.health[member.name] is Answer.YES
+        return replace(
+            self,
+            present=moved(self.present, pool, domain, None),
+            working=moved(self.working, pool, domain if works else None, None),
+            left=self.left - Counter((pool, None)),
+        )
+
+    def words(self, survival: Survival) -> str:
+        """Say what the scale-in waits for, and what ends the wait."""
+        topology, working = self.context.topology, self.promises.by_domain(self.working, None)
+        emptiest = topology.name(min(working, key=lambda name: working[name]))
+        return (
+            f"{survival.name} needs {survival.needed} VMs after the loss of any {topology.noun}, so VMs in other "
+            f"{topology.noun}s must serve or be deleted first; to give {emptiest} up, add it to spec.placement.exclude"
+        )
+
+
+def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptPromises | None:
+    """Return the rule for a scale-in of these VMs; None if the spec promises nothing, or names the VMs by their slots."""
+    fleet = context.fleet
+    if fleet.identity or not (fleet.quorum or any(pool.spare_in_force for pool in fleet.pools)):
+        return None
+    # A domain that has failed is the loss that the promise was made for.
+    failing = outage.failing_domains(context)
+    domains = [
+        name
+        for name in for_scale_in(fleet, context.topology, active).eligible
+        if name not in failing
+    ]
+    named = {name.lower() for name in fleet.scale_in.remove}
+    working = [member.name for member in active if context.health[member.name] is Answer.YES]
+    newest = max(working, default="")
+    places = {
+        member.name: (context.pools[member.name].name, context.topology.domain_of(member))
+        for member in active
+        if member.name.lower() not in named
+        if not is_broken(context, member) or (member.name > newest and _is_young(context, member))
+    }
+    return KeptPromises(
+        context,
+        Promises(fleet, domains),
+        places,
+        present=Counter(places.values()),
+        working=Counter(places[name] for name in working if name in places),
+        left=Counter(name for vm in active for name in (context.pools[vm.name].name, None)),
+    )
+
+
+def _is_young(context: PlanningContext, member: Member) -> bool:
+    created = member.instance.created_at
+    return created is None or context.now - created < _ON_TRIAL
+
+
+def moves(context: PlanningContext, active: Sequence[Member], pool: Pool) -> dict[str, int]:
+    """Return how many VMs each domain lacks for the scale-in of a pool; nothing if deletions alone can keep the promise."""
+    if rule := for_scale_in_of(context, active):
+        survival = rule.promises.survival(pool.name)
+        if survival and rule.promises.lacking(rule.present, survival):
+            present = rule.promises.by_domain(rule.present, survival.pool)
+            return {name: max(0, survival.most - number) for name, number in present.items()}
+    return {}
+
+
+def at_a_time(context: PlanningContext, pool: Pool, room: Mapping[str, int]) -> int:
+    """Return how many VMs are created now for these moves: none while others change, and at most the surge."""
+    by_phase = context.by_phase
+    is_changing = by_phase.creating or by_phase.deleting or context.decisions.replacing
+    if is_changing or context.lost or is_scale_in_unapproved(context):
+        return 0
+    return min(sum(room.values()), max(1, budget_of(context.fleet, pool).surge))
+
+
+def without_successor(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return why a surplus VM must not take the place of this one: its own domain needs it, or VMs are to be moved first."""
+    if rule := for_scale_in_of(context, context.by_phase.active):
+        survival = rule.promises.survival(context.pools[member.name].name)
+        if survival and rule.promises.lacking(rule.without(member).present, survival):
+            return Blocked(Prevented.PROMISE, f"a scale-in comes first, to keep {survival.name}")
+    return None

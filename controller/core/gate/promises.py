@@ -1,0 +1,110 @@
+"""What a spec promises about the spread of its VMs: the quorum, ``spare: Zone`` and ``maxSkew``.
+
+Everything here is judged by counts of VMs alone. Excluded domains take no part.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeAlias
+
+from controller.core.placement import spread
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.spec.values import Fleet
+
+Counts: TypeAlias = "Counter[tuple[str, str]]"
+"""VMs by the name of their pool and their domain."""
+
+
+@dataclass(frozen=True, slots=True)
+class Survival:
+    """``needed`` of the ``count`` VMs of a pool, or of the fleet (None), are left after the loss of any one domain."""
+
+    pool: str | None
+    count: int
+    needed: int
+    name: str
+
+    @property
+    def most(self) -> int:
+        """How many of the ``count`` VMs one domain may have."""
+        return self.count - self.needed
+
+
+@dataclass(frozen=True, slots=True)
+class Promises:
+    """The promises of a fleet that is spread over ``domains``."""
+
+    fleet: Fleet
+    domains: Sequence[str]
+
+    def survival(self, pool: str) -> Survival | None:
+        """Return what must survive the loss of a domain; None if nothing must, or if no spread can achieve it."""
+        found = self._asked_for(pool)
+        return found if found and found.most * len(self.domains) >= found.count else None
+
+    def _asked_for(self, name: str) -> Survival | None:
+        if self.fleet.quorum:
+            return Survival(None, self.fleet.count, self.fleet.count // 2 + 1, "the quorum")
+        pool = next(pool for pool in self.fleet.pools if pool.name == name)
+        if not pool.spare_in_force:
+            return None
+        return Survival(name, pool.count, pool.count - pool.spare_in_force, "spare: Zone")
+
+    def by_domain(self, counts: Counts, pool: str | None) -> Counter[str]:
+        """Count the VMs of a pool, or of the fleet (None), in each domain."""
+        found = Counter(dict.fromkeys(self.domains, 0))
+        for (name, domain), number in counts.items():
+            if pool in {None, name} and domain in found:
+                found[domain] += number
+        return found
+
+    def survivors(self, counts: Counts, survival: Survival) -> int:
+        """Count the VMs that are left after the loss of the fullest domain."""
+        present = self.by_domain(counts, survival.pool)
+        return present.total() - max(present.values(), default=0)
+
+    def lacking(self, counts: Counts, survival: Survival) -> int:
+        """Count the VMs that emptier domains must gain before deletions alone can reach the count and keep the promise."""
+        present = self.by_domain(counts, survival.pool).values()
+        return max(0, survival.count - sum(min(number, survival.most) for number in present))
+
+    def broken_by_move(self, counts: Counts, pool: str, origin: str, target: str) -> str | None:
+        """Name the promise that gets worse if a VM in ``origin`` is replaced by one in ``target``; None if none does."""
+        if target in self._homes(counts, pool, origin):
+            return None
+        before = dict(self._shortfalls(counts, pool))
+        after = self._shortfalls(moved(counts, pool, origin, target), pool)
+        return next((name for name, lacking in after if lacking > max(0, before[name])), None)
+
+    def _homes(self, counts: Counts, pool: str, origin: str) -> list[str]:
+        """Return the domains that are always right: the VM's own, or else the emptiest ones of its pool."""
+        if origin in self.domains:
+            return [origin]
+        layout = self._layout()
+        loads = {name: (counts[pool, name] + 1) * layout.load_per_vm(name) for name in self.domains}
+        return [name for name, load in loads.items() if load == min(loads.values())]
+
+    def _shortfalls(self, counts: Counts, pool: str) -> Iterator[tuple[str, int]]:
+        """Yield each promise with the number of VMs by which it is missed."""
+        if survival := self._asked_for(pool):
+            yield survival.name, survival.needed - self.survivors(counts, survival)
+        limit = self.fleet.placement.max_skew
+        for scope, name in ((None, "maxSkew"), (pool, f"maxSkew of pool {pool}")):
+            yield name, spread.skew(self.by_domain(counts, scope), self._layout()) - limit
+
+    def _layout(self) -> spread.Layout:
+        return spread.Layout({}, self.domains, self.fleet.placement.weights)
+
+
+def moved(counts: Counts, pool: str, origin: str | None, target: str | None) -> Counts:
+    """Return the counts with one VM less in ``origin`` and one more in ``target``, each unless it is None."""
+    after = counts.copy()
+    for domain, change in ((origin, -1), (target, 1)):
+        if domain is not None:
+            after[pool, domain] += change
+    return after

@@ -1,0 +1,154 @@
+"""The guard's rules about the spread: a plan does not give up the quorum, ``spare: Zone`` or ``maxSkew`` by choice.
+
+They judge only fleets in which all VMs work. In any other, the spread may have to give way.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from fractions import Fraction
+from math import ceil
+from typing import TYPE_CHECKING
+
+from controller.core.guard import disruption
+from controller.core.model.reasons import Reason
+from controller.core.model.tags import PLACE, REPLACES, SUBSTITUTE_FOR, VACATED
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Iterator, Sequence
+
+    from controller.core.guard.proposal import Proposal
+    from controller.core.model.observed import Member
+    from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet, Pool
+
+_BY_CHOICE = frozenset(
+    {Reason.ASKED, Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN}
+)
+
+
+def check(proposal: Proposal) -> Iterator[str]:
+    """Describe each promise that the deletions of a plan weaken."""
+    members = proposal.for_members
+    fleet, observed, plan = members.fleet, members.observed, members.plan
+    if not plan.deletes or fleet.identity or observed.scale_set is None:
+        return
+    vms, pools = observed.owned, {pool.name for pool in fleet.pools}
+    is_calm = all(vm.is_normal and (vm.pool or "") in pools for vm in vms)
+    if not is_calm or VACATED in observed.scale_set.tags:
+        return
+    if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
+        records = disruption.read_records(observed).items()
+        marked = {name for name, text in records if text[0].islower() and text[1:2] != "/"}
+        yield from _replacements(fleet, vms, plan, marked)
+        # A cost limit goes before the promises.
+        yield from () if observed.costs else _scale_in(fleet, vms, plan)
+
+
+def _replacements(
+    fleet: Fleet, vms: Sequence[Member], plan: Plan, marked: Collection[str]
+) -> Iterator[str]:
+    """No VM is deleted for a successor in another domain, if the fleet is then further from a promise."""
+    names = {vm.name for vm in vms}
+    successors = {name: vm for vm in vms if (name := vm.instance.tags.get(REPLACES, "")) in names}
+    staying = [vm for vm in vms if vm.name not in successors]
+    is_complete = all(len(_of_pool(staying, pool)) == pool.count for pool in fleet.pools)
+    if not is_complete or any(
+        old not in marked or vm.name in marked for old, vm in successors.items()
+    ):
+        return
+    deleted = _victims(plan, _BY_CHOICE)
+    for old in (vm for vm in vms if vm.name in deleted and vm.name in successors):
+        new = successors[old.name]
+        pool = next(pool for pool in fleet.pools if old in _of_pool(vms, pool))
+        unmoved = [old if vm is new else vm for vm in staying]
+        if _domain(fleet, old) in _domains(fleet) and _is_worse(fleet, pool, unmoved, staying):
+            yield f"{old.name} would be replaced by {new.name}, whose place weakens the spread that the spec promises"
+
+
+def _is_worse(fleet: Fleet, pool: Pool, before: Sequence[Member], after: Sequence[Member]) -> bool:
+    for group in (None, pool):
+        then, now = (_spread(fleet, _of_pool(vms, group)) for vms in (after, before))
+        # Whether an empty domain counts depends on the sizes that it offers.
+        scopes = (_domains(fleet), (then + now).keys())
+        allowed = fleet.placement.max_skew
+        if all(
+            _skew(fleet, then, scope) > max(allowed, _skew(fleet, now, scope)) for scope in scopes
+        ):
+            return True
+        if _survivors(then) < min(_survivors(now), _needed(fleet, group)):
+            return True
+    return False
+
+
+def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
+    """If enough VMs would survive the loss of a domain before a scale-in, enough do afterwards."""
+    deleted, names = _victims(plan, {Reason.SCALE_IN}), {vm.name for vm in vms}
+    if not deleted or any(vm.instance.tags.get(REPLACES) in names for vm in vms):
+        return
+    named = {name.lower() for name in fleet.scale_in.remove}
+    for group in (None, *fleet.pools):
+        present = [vm for vm in _of_pool(vms, group) if vm.name.lower() not in named]
+        before, needed = _spread(fleet, present), _needed(fleet, group)
+        left = _survivors(_spread(fleet, (vm for vm in present if vm.name not in deleted)))
+        count = (group or fleet).count
+        is_possible = needed <= count - ceil(count / max(1, len(before)))
+        if is_possible and left < needed <= _survivors(before):
+            yield f"after the scale-in, the loss of one zone would leave {left} VMs; {needed} are needed"
+
+
+def is_move(fleet: Fleet, vms: Sequence[Member], plan: Plan, pool: Pool) -> bool:
+    """Whether a pool gets VMs only in domains that have too few for the promise of its count, so that it may exceed the count."""
+    group = None if fleet.quorum else pool
+    needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
+    if not needed or len(_of_pool(vms, pool)) <= pool.count:
+        return False
+    kept = (vm for vm in _of_pool(vms, group) if vm.is_normal and vm.name.lower() not in named)
+    present = _spread(fleet, kept)
+    new = Counter(
+        step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name
+    )
+    return all(present[name] + new[name] <= (group or fleet).count - needed for name in new)
+
+
+def _needed(fleet: Fleet, pool: Pool | None) -> int:
+    """Return how many VMs of a pool, or of the fleet (None), must survive the loss of a domain."""
+    if pool is None:
+        return fleet.count // 2 + 1 if fleet.quorum else 0
+    return pool.count - pool.spare_in_force if pool.spare_in_force else 0
+
+
+def _victims(plan: Plan, reasons: Collection[Reason]) -> set[str]:
+    steps = (step for step in plan.deletes if step.reason in reasons)
+    return {victim.instance for step in steps for victim in step.victims}
+
+
+def _of_pool(vms: Sequence[Member], pool: Pool | None) -> Sequence[Member]:
+    return [vm for vm in vms if pool is None or (vm.pool or "") == pool.name]
+
+
+def _domains(fleet: Fleet) -> set[str]:
+    where = fleet.placement
+    fault_domains = map(str, range(where.fault_domains if where.fault_domains > 1 else 0))
+    return set(where.zones or fault_domains) - where.excluded
+
+
+def _domain(fleet: Fleet, vm: Member) -> str:
+    found = vm.instance
+    if fleet.placement.zones:
+        return str(found.zone)
+    return str(found.tags.get(PLACE) if found.fault_domain is None else found.fault_domain)
+
+
+def _spread(fleet: Fleet, vms: Iterable[Member]) -> Counter[str]:
+    allowed = _domains(fleet)
+    return Counter(name for vm in vms if (name := _domain(fleet, vm)) in allowed)
+
+
+def _survivors(counts: Counter[str]) -> int:
+    return counts.total() - max(counts.values(), default=0)
+
+
+def _skew(fleet: Fleet, counts: Counter[str], domains: Iterable[str]) -> int:
+    shares = [Fraction(counts[name], fleet.placement.weights.get(name, 1)) for name in domains]
+    return ceil(max(shares, default=0) - min(shares, default=0))

@@ -1,0 +1,46 @@
+"""The tag ``evenkeel-vacated``: what VMs that were deleted for a replacement can no longer show about their domains.
+
+``web:2=3`` says that pool ``web`` had three VMs in domain 2 when one was deleted before its successor ran. ``2!`` says that a VM of
+domain 2 did not serve when a rollout deleted it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values, tags
+
+if TYPE_CHECKING:
+    from controller.core.gate.promises import Counts
+    from controller.core.model.observed import Observed
+
+_HAD = re.compile(r"([^:]*):(\w+)=([0-9]{1,4})")
+_DOWN = re.compile(r"(\w+)!")
+
+
+@dataclass(frozen=True, slots=True)
+class Vacated:
+    """The value of the tag: how many VMs pools ``had`` in domains, and the domains in which a VM was ``down``."""
+
+    had: Counts
+    down: frozenset[str]
+
+    @property
+    def text(self) -> str:
+        """The value as it is stored."""
+        had = (f"{pool}:{domain}={number}" for (pool, domain), number in sorted(self.had.items()))
+        return " ".join((*had, *(f"{domain}!" for domain in sorted(self.down))))
+
+
+def read_vacated(observed: Observed) -> Vacated:
+    """Parse the tag. Entries that cannot be read are left out."""
+    entries = tag_values.read(observed, tags.VACATED).split()
+    had = filter(None, map(_HAD.fullmatch, entries))
+    down = filter(None, map(_DOWN.fullmatch, entries))
+    return Vacated(
+        Counter({(found[1], found[2]): int(found[3]) for found in had}),
+        frozenset(found[1] for found in down),
+    )

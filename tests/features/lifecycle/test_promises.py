@@ -1,0 +1,197 @@
+"""Stories about the promises of a spec in replacements and scale-ins, and about new templates in zones with unhealthy VMs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+
+from controller.core.model import tags
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
+
+pytestmark = pytest.mark.slow
+
+EVEN = {"1": 2, "2": 2, "3": 2}
+TWO_ZONES, THREE_ZONES = {"zones": ["1", "2"]}, {"zones": ["1", "2", "3"]}
+
+
+class Web(RunningFleet):
+    """A fleet whose zones can run out of capacity, and which may have more VMs than its replicas."""
+
+    def ceiling(self) -> int:
+        """How many VMs may run."""
+        return 3 * super().ceiling()
+
+    def fill(self, *zones: str, room: int = 0, minutes: float = 6000) -> None:
+        """Leave some zones capacity for only so many VMs, from now on."""
+        now = self.region.clock.elapsed
+        limits = (CapacityLimit(room, zone, since=now, until=now + 60 * minutes) for zone in zones)
+        self.scenario(capacity=tuple(limits))
+
+    @property
+    def fullest(self) -> int:
+        """The most VMs that were ever running in one zone after a pass."""
+        return max(max(done.zones.values()) for done in self.passes)
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"replicas": 6, "update": quick()},
+        {"replicas": 6, "update": quick(maxSurge=3)},
+        {**pools(a=3, b=3), "update": quick()},
+    ],
+)
+def test_a_rollout_does_not_move_the_fleet_into_the_only_zone_with_room(spec: Any) -> None:
+    """With spare capacity only in zone 2, a fleet of 2/2/2 is updated there, waits elsewhere, and ends when there is room."""
+    web = Web(**spec)
+    web.fill("1", "3", room=2, minutes=60)
+    web.edit(**(pools(NEW, a=3, b=3) if "pools" in spec else {"image": NEW}))
+    web.run(55)
+    assert {request.zone for request in web.sent("delete") if request.name <= vm(6)} == {"2"}
+    assert web.images[OLD] == 4
+    web.converge(180)
+    assert (web.zones, web.images) == (EVEN, {NEW: 6})
+
+
+@pytest.mark.parametrize("update", [{"maxSurge": 0}, {"maxSurge": 1}])
+@pytest.mark.parametrize("room", [0, 2])
+def test_the_successor_of_a_vm_that_was_deleted_first_is_not_relaxed(
+    update: Any, room: int
+) -> None:
+    """With maxUnavailable, each successor returns to a zone that lacks a VM, also if every pass is made by a new process."""
+    web = Web(replicas=6, update=quick(maxUnavailable=1, **update))
+    web.fill("1", "3", room=room, minutes=30)
+    web.edit(NEW)
+    web.until(lambda: web.new_process() or web.last.converged, 240)
+    assert (web.zones, web.images) == (EVEN, {NEW: 6})
+    assert web.fullest <= 3
+    assert tags.VACATED not in web.tags
+
+
+def test_a_voter_in_a_full_zone_is_kept_until_the_zone_is_excluded() -> None:
+    """The wait for a full zone names a remedy, which ends it."""
+    web = Web(quorum={}, update=quick())
+    web.fill("2")
+    web.edit(NEW)
+    web.run(120)
+    assert [found.zone for found in web.vms.values() if found.image_version == OLD] == ["2"]
+    web.until(lambda: "Promise" in web.waits, 60)
+    assert "placement.exclude" in web.said
+    web.edit(placement={**THREE_ZONES, "exclude": ["2"]})
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
+def test_a_successor_may_go_elsewhere_within_max_skew() -> None:
+    """With maxSkew 2, one VM of a full zone is replaced in another zone, and the second is kept."""
+    web = Web(replicas=6, update=quick(), placement={**THREE_ZONES, "maxSkew": 2})
+    web.fill("2")
+    web.edit(NEW)
+    web.run(60)
+    assert (web.zones["2"], web.images[OLD]) == (1, 1)
+
+
+def test_a_broken_vm_is_replaced_wherever_there_is_room() -> None:
+    """Repair is not voluntary, so its new VM leaves a full zone."""
+    web = Web(replicas=6, repair={"actions": ["Replace"], "graceMinutes": 2})
+    broken = next(name for name, found in web.vms.items() if found.zone == "2")
+    web.fill("2")
+    web.region.make_unhealthy(broken)
+    web.until(lambda: broken not in web.vms and len(web.serving) == 6)
+    assert web.zones["2"] == 1
+
+
+@pytest.mark.parametrize("edit", [{}, {"image": NEW}])
+def test_a_scale_in_moves_vms_first_to_keep_the_spare_zone(edit: Any) -> None:
+    """After a third zone is added, 6/6/0 becomes 3/3/3, and six VMs would survive the loss of a zone all the time."""
+    web = Web(replicas=6, spare="Zone", placement=TWO_ZONES, update=quick())
+    web.edit(placement=THREE_ZONES, **edit)
+    web.converge(180)
+    assert web.zones == {"1": 3, "2": 3, "3": 3}
+    assert all(done.zones.total() - max(done.zones.values()) >= 6 for done in web.passes)
+
+
+def test_a_scale_in_waits_for_a_zone_that_the_quorum_needs() -> None:
+    """Five voters in two zones become three only when the third zone has capacity for one."""
+    web = Web(replicas=5, quorum={}, placement=TWO_ZONES)
+    web.fill("3", minutes=30)
+    web.edit(replicas=3, placement=THREE_ZONES)
+    web.run(25)
+    assert (len(web.serving), "Promise" in web.waits) == (4, True)
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_a_new_template_reaches_the_vms_of_a_suspect_zone() -> None:
+    """If the unhealthy VMs of one zone are cured by a new image, one VM tries it and the others follow."""
+    web = Web(replicas=9, update=quick(), repair={"graceMinutes": 2})
+    for name in [name for name, found in web.vms.items() if found.zone == "2"]:
+        web.region.make_unhealthy(name)
+    web.run(5)
+    web.edit(NEW)
+    web.converge(180)
+    assert (web.images, web.zones) == ({NEW: 9}, {"1": 3, "2": 3, "3": 3})
+
+
+@pytest.mark.parametrize("replicas", [6, 9])
+def test_only_one_vm_tries_a_template_in_a_zone_that_has_failed(replicas: int) -> None:
+    """If the new VM in a suspect zone is unhealthy, too, it is replaced in another zone and no other VM is deleted."""
+    web = Web(replicas=replicas, update=quick(), repair={"graceMinutes": 2})
+    web.region.make_unhealthy(zone="2")
+    web.run(5)
+    web.edit(NEW)
+    web.run(60)
+    assert [request.zone == "2" for request in web.sent("create")] == [True, False]
+    assert [name > vm(replicas) for name in web.names("delete")] == [False, True]
+    assert "RolledBack" not in web.states
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"update": quick()},
+        {"update": quick(), "replicas": 6},
+        {"update": quick(), "quorum": {}},
+        {"update": quick(maxSurge=0, maxUnavailable=1)},
+    ],
+)
+def test_a_good_template_is_not_rolled_back_for_an_unhealthy_zone(spec: Any) -> None:
+    """A new VM that fails in a zone whose old VMs are unhealthy is tried in another zone, and the rollout ends."""
+    web = Web(**spec)
+    web.missing = 2
+    web.region.make_unhealthy(zone="2", seconds=5400)
+    web.run(12)
+    web.edit(NEW)
+    web.converge(360)
+    assert "RolledBack" not in web.states
+    assert set(web.images) == {NEW}
+
+
+def test_a_bad_template_is_rolled_back_although_it_first_replaced_an_unhealthy_vm() -> None:
+    """The second try is made in another zone, and its failure counts."""
+    web = Web(update=quick())
+    web.missing = 1
+    web.region.make_unhealthy(vm(2))
+    web.run(12)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.settle("RolledBack", 180)
+    assert len({request.zone for request in web.sent("create")[:2]}) == 2
+    assert web.zones == Counter("123")
+
+
+def test_no_vm_is_marked_for_a_move_while_failed_creations_stop_all_creations() -> None:
+    """A VM stays unmarked in an excluded zone if locked failures keep its substitute from being created."""
+    web = Web()
+    web.fill("1", "2", "3")
+    web.edit(replicas=15)
+    web.one_pass()
+    for serial in range(4, 16):
+        web.lock(vm(serial))
+    web.scenario(capacity=())
+    web.edit(replicas=3, rebalance={}, placement={**THREE_ZONES, "exclude": ["2"]})
+    web.run(90)
+    assert not any(done.disruption_records for done in web.passes)
