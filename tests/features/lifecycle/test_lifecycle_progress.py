@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from datetime import datetime, timedelta
 from itertools import pairwise
 from typing import Any
 
 import pytest
 
+from controller.core.model.disruptions import Disruption, Stage
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import DISRUPTIONS
+from controller.core.plan import observe_context
+from controller.core.status.lasting_waits import find_lasting_wait
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.simulated.world.scenario import (
@@ -15,6 +21,7 @@ from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,
+    TemplateOutcome,
 )
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 
@@ -113,7 +120,7 @@ def test_scale_out_in_a_rollout() -> None:
 
 
 def test_wait_for_a_vm_that_stays_down() -> None:
-    """A restart that waits for an unhealthy VM is stalled only after ten minutes, names that VM, and goes on with it."""
+    """A restart that waits for a VM that has shut down is stalled only after ten minutes, names that VM, and goes on with it."""
     web = RunningFleet(replicas=2)
     web.by_hand(vm(2), PowerOperation.POWER_OFF)
     web.run(2)
@@ -134,3 +141,35 @@ def test_wait_for_a_successor_without_capacity() -> None:
     web.ask(vm(1))
     web.until(lambda: web.stalled, minutes=40)
     assert (web.stalled, "no VM can be created" in web.said) == ("Availability", True)
+
+
+def test_successors_that_fail_after_a_while() -> None:
+    """Two VMs whose successors serve for half an hour each share one count, and repair stops for both."""
+    web = RunningFleet(replicas=9, repair=REPLACE)
+    bad = BadTemplate(image=NEW, outcome=TemplateOutcome.BECOMES_UNHEALTHY, after=1800)
+    web.scenario(bad_templates=(bad,))
+    web.edit(image=NEW)
+    web.region.make_unhealthy(vm(1))
+    web.run(20)
+    web.region.make_unhealthy(vm(2))
+    web.run(150)
+    assert (len(web.sent("create")), web.stalled) == (4, "NoProgress")
+
+
+def test_circle_of_waits() -> None:
+    """Work that only waits for other work is a deadlock, unless one of the waits has an end."""
+    web = RunningFleet()
+    now = web.region.clock.now
+    context = observe_context(web.fleet, web.last.observed, web.memory, now)
+    other_zone = Blocked(Prevented.OTHER_ZONE, "another zone comes first")
+    first = Disruption(vm(1), "", Reason.ASKED, Action.REPLACE, "", Stage.MARKED, other_zone)
+
+    def lasting_wait(until: datetime | None) -> Blocked | None:
+        full = Blocked(Prevented.BUDGET, "the budget is full", until=until)
+        second = replace(first, instance=vm(2), stage=Stage.PENDING, waits=full)
+        return find_lasting_wait(context, replace(web.plan, disruptions=(first, second)))
+
+    found = lasting_wait(None)
+    assert found.reason is Prevented.DEADLOCK
+    assert (vm(1) in found.detail, vm(2) in found.detail) == (True, True)
+    assert lasting_wait(now + timedelta(hours=1)) is None
