@@ -110,7 +110,7 @@ def after_observation(context: PlanningContext) -> ScalingMemory:
     starting, measured = [], []
     for member in context.by_phase.active:
         pool = context.pools[member.name]
-        since = before.get(member.name) or _first_seen(context, member, deadline)
+        since = before.get(member.name) or _first_seen(context, member)
         if since is None or pool.autoscale is None or now - since > deadline:
             continue
         if context.health[member.name] is not Answer.YES:
@@ -126,7 +126,7 @@ def after_observation(context: PlanningContext) -> ScalingMemory:
     )
 
 
-def _first_seen(context: PlanningContext, member: Member, deadline: timedelta) -> datetime | None:
+def _first_seen(context: PlanningContext, member: Member) -> datetime | None:
     """Return since when a VM is starting that was no member at the last observation; None for others.
 
     That is the time of its creation only if it certainly has not served since.
@@ -141,5 +141,7 @@ def _first_seen(context: PlanningContext, member: Member, deadline: timedelta) -
     )
     if is_new or classify(member.instance, context.now) is Phase.CREATING:
         return created or context.now
-    is_young = created is not None and context.now - created <= deadline
-    return context.now if is_young or known.observed_at is not None else None
+    if known.observed_at is not None:
+        return context.now  # It comes from the warm pool.
+    # A new process does not give a VM its time again: it may have served, and failed since.
+    return min(created + _CLOCK_DIFFERENCE, context.now) if created else None

@@ -49,7 +49,7 @@ def reasons_in(trail: Trail) -> list[tuple[str, str]]:
         (Change(Call.SWEEP, REF, ("/disks/x",), SingleDelete()), "disk"),
     ],
 )
-def test_steps_with_the_same_verb_are_told_apart(change: Change, why: str) -> None:
+def test_similar_steps_are_told_apart(change: Change, why: str) -> None:
     """Of several steps for one name, a request gets the reason of the one that asks for it."""
     found = reason_for(change, change.names[0], STEPS)
     assert found is not None

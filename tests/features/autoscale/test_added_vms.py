@@ -96,3 +96,13 @@ def test_unknown_workers() -> None:
     web.problem, web.jobs = "", {vm(1): None}
     web.run(10)
     assert web.recorded() == 4
+
+
+@pytest.mark.slow
+def test_new_process_extends_no_start() -> None:
+    """VMs that fail while they are young are made up for when their time to start is over, whenever the process began."""
+    web = Web(6, autoscale=autoscale(), template=template())
+    web.run(20)
+    lose_zone(web)
+    web.new_process()
+    web.until(lambda: web.recorded() == 8, minutes=15)

@@ -106,3 +106,25 @@ def test_rollout_keeps_the_count(update: dict[str, Any]) -> None:
     web.converge()
     assert {done.report.decisions[""].count for done in web.passes} == {6}
     assert len(web.sent("create")) == 6
+
+
+@pytest.mark.slow
+def test_slots_keep_the_count() -> None:
+    """Slots lose their VMs before they get new ones, and a fleet that scales by memory still keeps all of them."""
+    more = {"stabilizationMinutes": 1}
+    web = MeasuredFleet({"cpu": 240}, more=more, template=template(), update=quick(), identity={})
+    web.values = {"cpu": lambda at: Sample.of_average(at, 58, len(web.serving))}
+    web.missing = 1
+    web.edit(NEW)
+    web.converge()
+    assert {done.report.decisions[""].count for done in web.passes} == {4}
+
+
+@pytest.mark.slow
+def test_demand_rises_during_a_rollout() -> None:
+    """Load that doubles while surge VMs serve raises the count in the next passes."""
+    web = MeasuredFleet({"cpu": 240}, template=template(), update=quick(maxSurge="50%"))
+    web.edit(NEW)
+    web.until(lambda: len(web.serving) > 4)
+    web.values = {"cpu": lambda at: Sample.of_average(at, 480 / len(web.serving), len(web.serving))}
+    web.until(lambda: web.decision.count >= 8, minutes=3)
