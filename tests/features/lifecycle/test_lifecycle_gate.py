@@ -1,0 +1,71 @@
+"""All work is admitted against one ledger: VMs that are down have places of their own, and each missing VM counts."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from providers.base import PowerOperation
+from providers.simulated.world.scenario import HealthFault
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
+
+pytestmark = pytest.mark.slow
+
+REPAIR = {"actions": ["Replace"], "graceMinutes": 5}
+DRAIN = {"timeoutMinutes": 1}
+
+
+def _with_first_pool(image: str, **second: Any) -> dict[str, Any]:
+    spec = pools(front=3, back=3)
+    spec["pools"][0]["template"] = template(image)
+    spec["pools"][1] |= second
+    return spec
+
+
+@pytest.mark.parametrize("more", [{}, {"drain": DRAIN}, {"quorum": {}}])
+def test_rollout_and_repair_both_end(more: dict[str, Any]) -> None:
+    """With one additional VM, a rollout in one pool and the repair of a dead VM in another both end, and no VM is missed."""
+    web = RunningFleet(**pools(front=3, back=4), update=quick(maxSurge=1), repair=REPAIR, **more)
+    web.skip(70)
+    web.region.add(HealthFault(instance=vm(5)))
+    web.spec["pools"][0]["template"] = template(NEW)
+    web.edit()
+    web.converge()
+    assert (web.images[NEW], vm(5) in web.vms, len(web.serving)) == (3, False, 7)
+
+
+def test_stopped_vm_uses_max_unavailable() -> None:
+    """While a person has stopped one VM, a rollout with maxUnavailable: 1 and no surge takes no second one."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=0, maxUnavailable=1))
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(5)
+    web.edit(NEW)
+    web.run(90)
+    assert (web.sent("delete"), web.stalled is not None) == ([], True)
+    assert vm(1) in web.said
+    web.by_hand(vm(1), PowerOperation.START)
+    web.converge()
+    assert web.images == {NEW: 4}
+
+
+def test_successors_need_no_budget() -> None:
+    """Two stopped VMs use up maxUnavailable: 1, and the others are still replaced, each after its successor serves."""
+    web = RunningFleet(replicas=5, update=quick(maxSurge=1, maxUnavailable=1))
+    for serial in (1, 2):
+        web.by_hand(vm(serial), PowerOperation.DEALLOCATE)
+    web.missing = 1
+    web.run(5)
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("delete")) == 3)
+    assert [request.serving for request in web.sent("delete")] == [3, 3, 3]
+
+
+def test_pool_without_quota_stops_no_other() -> None:
+    """A pool that cannot get its VMs does not stop the rollout of another, which keeps all its own VMs serving."""
+    web = RunningFleet(**_with_first_pool(OLD, replicas=0), update=quick())
+    web.scenario(quotas={"standardDASv5Family": 0})
+    web.missing = 3
+    web.edit(**_with_first_pool(NEW, sizes=["Standard_D2as_v5"]))
+    web.until(lambda: len(web.sent("delete")) == 3)
+    assert [request.serving for request in web.sent("delete")] == [3, 3, 3]
