@@ -11,6 +11,7 @@ from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
+from controller.core.model.tags import REPLACES
 from controller.spec.values import Action
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import Health, PowerState, ProvisioningState
@@ -123,7 +124,8 @@ def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) ->
 def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
     """While VMs are replaced or restarted, as many run as are desired, except those that the spec allows to be missing.
 
-    VMs that are off for other reasons are not waited for. If there is no room for substitutes, one in twenty may be missing.
+    VMs that are off for other reasons are not waited for, but use up ``maxUnavailable``. Without it, one in twenty may be
+    missing besides them, if there is no room for substitutes.
     """
     restarted = {
         step.instance
@@ -147,11 +149,22 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     wanted = guard_cost.wanted(fleet, observed, plan)
     # VMs that a cost limit blocks are missing already.
     missing = max(min(1, allowed), allowed - (fleet.count - wanted))
-    missing = missing if is_strict else max(missing, 1, wanted // 20)
+    off += _uncreated(fleet, members, plan)
+    missing = max(missing, off if is_strict else off + max(1, wanted // 20))
     lowest = 0 if allowed >= fleet.count else 1
-    least = min(len(running), wanted, max(lowest, wanted - off - missing))
+    least = min(len(running), wanted, max(lowest, wanted - missing))
     if left < least:
         yield f"only {left} running VMs would be left after replacements; {fleet.count} are desired"
+
+
+def _uncreated(fleet: Fleet, members: Collection[Member], plan: Plan) -> int:
+    """Count the VMs that pools cannot get. A VM that has a substitute does not wait for those of another pool."""
+    names = {member.name for member in members}
+    if len(fleet.pools) == 1 or all(vm.instance.tags.get(REPLACES) not in names for vm in members):
+        return 0
+    on = (vm for vm in members if vm.instance.provisioning_state is ProvisioningState.SUCCEEDED)
+    present = Counter(vm.pool or "" for vm in on) + Counter(step.pool for step in plan.creates)
+    return sum(max(0, pool.count - present[pool.name]) for pool in fleet.pools)
 
 
 def _is_lacking(fleet: Fleet, member: Member, now: datetime) -> bool:

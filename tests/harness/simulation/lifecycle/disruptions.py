@@ -140,7 +140,8 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
-    least = limits.wanted - len(excused) - max(limits.missing, _early(truth, one))
+    # VMs that are missing for good use up ``maxUnavailable``.
+    least = limits.wanted - max(limits.missing, len(excused) + _early(truth, one))
     # A person's restart in the same pass has a lower floor, whichever of the two requests is sent first.
     others = filter(None, map(one.moments[0].disruption_records.get, one.taken))
     if any(
