@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
 
-_FOR_PROMISES: frozenset[Prevented] = frozenset()
+_FOR_PROMISES = frozenset({Prevented.PROMISE})
 _FOR_VMS = frozenset({Prevented.AVAILABILITY, Prevented.QUORUM})
 _FOR_WORK = frozenset({Prevented.BUDGET, Prevented.OTHER_ZONE, Prevented.ROLLOUT_STEP})
 _WITHIN_FLEET = _FOR_PROMISES | _FOR_VMS | _FOR_WORK

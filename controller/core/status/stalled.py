@@ -32,9 +32,10 @@ _PASSING = frozenset(
         Prevented.MAX_DELETE,
         Prevented.NOT_ADMITTED,
         Prevented.BUSY,
+        Prevented.PROMISE,
     }
 )
-"""Obstacles that end without a person, at an unknown time."""
+"""Obstacles that may end without a person, at an unknown time. ``lasting_waits`` finds those that do not."""
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""

@@ -136,7 +136,7 @@ def test_wait_for_a_vm_that_stays_down() -> None:
 
 def test_wait_for_a_successor_without_capacity() -> None:
     """A replacement whose successor is refused again and again is stalled, and says why."""
-    web = RunningFleet(update={"maxUnavailable": 0})
+    web = RunningFleet(placement={"zones": ["1"]}, update={"maxUnavailable": 0})
     web.scenario(capacity=(CapacityLimit(0),))
     web.ask(vm(1))
     web.until(lambda: web.stalled, minutes=40)
@@ -173,3 +173,12 @@ def test_circle_of_waits() -> None:
     assert found.reason is Prevented.DEADLOCK
     assert (vm(1) in found.detail, vm(2) in found.detail) == (True, True)
     assert lasting_wait(now + timedelta(hours=1)) is None
+
+
+def test_wait_for_a_promise() -> None:
+    """A rollout that could only go on by emptying a full zone is stalled, and names the remedy."""
+    web = RunningFleet(update=quick())
+    web.scenario(capacity=(CapacityLimit(0, zone="2"),))
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled, minutes=90)
+    assert (web.stalled, "placement.exclude" in web.said) == ("Promise", True)
