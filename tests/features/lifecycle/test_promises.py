@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core import guard
 from controller.core.model import tags
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
@@ -72,13 +73,13 @@ def test_the_successor_of_a_vm_that_was_deleted_first_is_not_relaxed(
 
 
 def test_a_voter_in_a_full_zone_is_kept_until_the_zone_is_excluded() -> None:
-    """The wait for a full zone names a remedy, which ends it."""
+    """The wait for a full zone is reported as stalled, and the remedy that it names ends it."""
     web = Web(quorum={}, update=quick())
     web.fill("2")
     web.edit(NEW)
     web.run(120)
     assert [found.zone for found in web.vms.values() if found.image_version == OLD] == ["2"]
-    web.until(lambda: "Promise" in web.waits, 60)
+    web.until(lambda: web.stalled == "Promise", 60)
     assert "placement.exclude" in web.said
     web.edit(placement={**THREE_ZONES, "exclude": ["2"]})
     web.converge()
@@ -92,6 +93,30 @@ def test_a_successor_may_go_elsewhere_within_max_skew() -> None:
     web.edit(NEW)
     web.run(60)
     assert (web.zones["2"], web.images[OLD]) == (1, 1)
+
+
+def test_the_guard_refuses_a_successor_that_weakens_the_spread() -> None:
+    """A plan that is right for maxSkew 2 breaks a rule of the guard if the spec allows only 1."""
+    web = Web(replicas=6, update=quick(), placement={**THREE_ZONES, "maxSkew": 2})
+    web.fill("2")
+    web.edit(NEW)
+    web.until(
+        lambda: any(request.zone == "2" and request.name <= vm(6) for request in web.sent("delete"))
+    )
+    web.edit(placement=THREE_ZONES)
+    (violation,) = guard.check(web.fleet, web.last.observed, web.plan, web.last.ended_at)
+    assert "weakens the spread" in violation
+
+
+def test_the_guard_refuses_a_scale_in_that_gives_up_the_quorum() -> None:
+    """A plan that empties a zone breaks a rule of the guard if the VMs are voters."""
+    web = Web(replicas=4)
+    alone = [name for name, found in web.vms.items() if web.zones[found.zone] == 1]
+    web.edit(replicas=3, scaleIn={"remove": alone[:1]})
+    seen = web.preview()
+    web.edit(scaleIn=None, quorum={})
+    (violation,) = guard.check(web.fleet, seen.observed, seen.plan, seen.ended_at)
+    assert "the loss of one zone would leave 1" in violation
 
 
 def test_a_broken_vm_is_replaced_wherever_there_is_room() -> None:
@@ -112,6 +137,8 @@ def test_a_scale_in_moves_vms_first_to_keep_the_spare_zone(edit: Any) -> None:
     web.converge(180)
     assert web.zones == {"1": 3, "2": 3, "3": 3}
     assert all(done.zones.total() - max(done.zones.values()) >= 6 for done in web.passes)
+    conditions = (found for done in web.passes for found in done.report.status.conditions)
+    assert not any(found.type == "Stalled" and found.status == "True" for found in conditions)
 
 
 def test_a_scale_in_waits_for_a_zone_that_the_quorum_needs() -> None:
@@ -119,8 +146,9 @@ def test_a_scale_in_waits_for_a_zone_that_the_quorum_needs() -> None:
     web = Web(replicas=5, quorum={}, placement=TWO_ZONES)
     web.fill("3", minutes=30)
     web.edit(replicas=3, placement=THREE_ZONES)
-    web.run(25)
-    assert (len(web.serving), "Promise" in web.waits) == (4, True)
+    web.until(lambda: web.stalled == "Promise", 25)
+    assert len(web.serving) == 4
+    assert "give zone 3 up" in web.said
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
