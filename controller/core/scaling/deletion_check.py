@@ -10,7 +10,12 @@ from controller.core.cleanup import fleet_deletion
 from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model import serials
-from controller.core.model.availability import FAILED_OR_EVICTED, Answer, Phase, classify, serves
+from controller.core.model.availability import (
+    FAILED_OR_EVICTED,
+    NOT_SERVING,
+    Phase,
+    classify,
+)
 from controller.core.model.disruptions import Stage
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import REPLACEMENTS, Reason
@@ -173,6 +178,6 @@ def _why_unsuitable(member: Member | None, reason: Reason | None, now: datetime)
         reason in {Reason.FAILED_CREATE, Reason.EVICTED} and phase not in FAILED_OR_EVICTED
     ):
         return f"its state has changed ({phase.value})"
-    if reason is Reason.UNHEALTHY and serves(member.instance, now) is Answer.YES:
+    if reason is Reason.UNHEALTHY and phase not in NOT_SERVING:
         return "it serves again"
     return ""

@@ -14,7 +14,7 @@ from controller.spec.values import Action
 from providers.base import Extension, Failure, Health, ProvisioningState
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
-from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.worker_fleet import WorkerFleet
 
@@ -126,6 +126,17 @@ def test_unknown_vm_blocks_no_request(work: str) -> None:
     else:
         web.edit(NEW) if work == "rollout" else web.edit(replicas=2)
     web.until(lambda: vm(2) in web.names(*DISRUPTIVE), 30)
+
+
+@pytest.mark.parametrize("missing", [0, 1])
+def test_rollout_replaces_a_silent_template(missing: int) -> None:
+    """If no VM reports its health any more, an edit still replaces all of them."""
+    web, reports = old_fleet(update=quick(0, maxUnavailable=missing))
+    reports.always = lambda found: without_report(found) if found.image_version == OLD else found
+    web.run(15)
+    web.edit(NEW)
+    web.converge()
+    assert web.images == {NEW: 3}
 
 
 def test_list_without_health() -> None:
