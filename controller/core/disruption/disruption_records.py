@@ -218,7 +218,7 @@ def format_records(records: Iterable[DisruptionRecord]) -> str:
 
 
 def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
-    """Return the records on the scale set. If it has lost that of a requested quarantine, the drain begins again."""
+    """Return the records on the scale set. If it has lost that of a requested quarantine, its drain is requested again."""
     now = observed.observed_at
     stored = tuple(
         replace(
@@ -229,8 +229,8 @@ def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
         for record in parse_records(tag_values.read(observed, LEAVING))
     )
     lost = (key for key in lost_requests(observed) if all(key != record.key for record in stored))
-    drains = (DisruptionRecord(key, Reason.ASKED, action=Action.DRAIN) for key in lost)
-    return (*stored, *(record.draining(now) for record in drains))
+    drains = (DisruptionRecord(key, Reason.ASKED, waits=True, action=Action.DRAIN) for key in lost)
+    return (*stored, *drains)
 
 
 def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:

@@ -74,12 +74,18 @@ def test_quarantine_outlasts_the_tags(spec: dict[str, Any]) -> None:
     assert web.names("delete") == [vm(1)]
 
 
-def test_request_outlasts_the_tags() -> None:
+@pytest.mark.parametrize("is_drained", [False, True])
+def test_request_outlasts_the_tags(*, is_drained: bool) -> None:
     """A quarantine that was only requested when the tags were lost still begins."""
     web = RunningFleet()
     web.missing = 1
     request_quarantine(web, vm(1), hours=48)
-    web.one_pass()
+    if is_drained:
+        web.one_pass()
+    else:
+        # As the command does.
+        requested = "quarantined;until=2030-01-01T00:00Z;requested"
+        web.by_hand(vm(1), TagChange({tags.ROLE: requested}))
     lose_tags(web)
     web.until(lambda: web.last.converged and web.sent("create"), 15)
     assert (quarantined(web), web.serving) == ([vm(1)], {vm(2), vm(3), vm(4)})
