@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import (
     Create,
     EnsureSet,
@@ -59,10 +59,12 @@ def until_approved(plan: Plan) -> str:
 def planned_changes(plan: Plan) -> str:
     """``2 VMs to create, 6 to delete``: the changes that the next pass makes; empty if there are none."""
     held = {victim.instance for step in plan.held for victim in step.victims}
-    rest = [step for step in plan.steps if type(step) is not Create]
+    # Copies of records change as little as the records themselves.
+    steps = [step for step in plan.steps if step.reason is not Reason.RECORD_COPIED]
+    rest = [step for step in steps if type(step) is not Create]
     changed = {step.instance for step in rest if isinstance(step, (Tag, Install, Operate, Traffic))}
     counts = (
-        (len(plan.steps) - len(rest), "to create"),
+        (len(steps) - len(rest), "to create"),
         (len(set(plan.victims) - held), "to delete"),
         (len(changed) + len(plan.migrations), "to change"),
     )
@@ -80,7 +82,7 @@ def planned_changes(plan: Plan) -> str:
         return "the scale set is to be created"
     if any(isinstance(step, MarkSet) for step in plan.steps):
         return "the deletion mark of the scale set is to be changed"
-    return "the scale set is to be deleted" if set(plan.steps) - set(plan.held) else ""
+    return "the scale set is to be deleted" if set(steps) - set(plan.held) else ""
 
 
 def of_pool(pool: str, text: str) -> str:

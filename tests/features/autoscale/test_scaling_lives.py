@@ -103,7 +103,8 @@ class Life:
         assert not web.plan.approval
 
     def entries(self) -> list[str]:
-        return tag_values.joined(self.web.tags, tags.WARM).removeprefix("none").split()
+        words = tag_values.joined(self.web.tags, tags.WARM).split()
+        return [word for word in words if tags.WARM_ENTRY.fullmatch(word)]
 
 
 @pytest.mark.parametrize("seed", one_in(70, range(70), first=1))

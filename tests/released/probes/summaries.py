@@ -56,6 +56,8 @@ def plans(document: Any) -> dict[str, Any]:
             "steps": sorted(
                 " ".join(str(step.get(key)) for key in ("action", "instance", "zone", "reason"))
                 for step in one["steps"]
+                # After an upgrade, VMs get tags with what the scale set already records.
+                if step.get("reason") != "RecordCopied"
             ),
             "blocked": sorted({str(blocked["reason"]) for blocked in one["blocked"]}),
         }

@@ -17,7 +17,7 @@ from providers.base import PowerState
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.steps import Plan
+    from controller.core.model.steps import Plan, Step
     from controller.core.status.conditions import ConditionHistory
     from controller.engine.pass_report import PassReport
     from providers.base import Instance
@@ -78,7 +78,7 @@ def ready_matches_observation(
     waits = plan.creating or plan.deleting or plan.installing or plan.obstacles
     waits = waits or plan.scale_set_deleting
     # Orphaned resources are deleted while the fleet is ready.
-    steps = [one for one in plan.steps if not isinstance(one, Sweep)]
+    steps = [one for one in _changes(plan) if not isinstance(one, Sweep)]
     expected = running >= wanted == present and not (
         steps or waits or plan.awaits_approval or unclear
     )
@@ -105,6 +105,11 @@ def ready_matches_observation(
         and (wanted, wanted) not in view.true_counts
     ):
         yield f"Ready is True: {wanted} wanted, and the true counts were {view.true_counts}(running, existing)"
+
+
+def _changes(plan: Plan) -> list[Step]:
+    """Return the steps, without those that only copy records of the scale set to VMs."""
+    return [step for step in plan.steps if step.reason != "RecordCopied"]
 
 
 def _has_lifecycle_work(plan: Plan) -> bool:
@@ -143,10 +148,10 @@ def plan_is_reported(
     if plan is None or report.violations or report.incident:
         return
     held = reported.condition("Frozen").reason in {str(one) for one in FreezeReason}
-    moving = report.in_flight or any(step not in plan.held for step in plan.steps)
+    moving = report.in_flight or any(step not in plan.held for step in _changes(plan))
     is_reconciling = reported.condition("Reconciling").status is ConditionStatus.TRUE
     # Between two steps of such work, nothing is planned or in flight.
-    is_waiting = _has_lifecycle_work(plan) and all(step in plan.held for step in plan.steps)
+    is_waiting = _has_lifecycle_work(plan) and all(step in plan.held for step in _changes(plan))
     if not (held or is_waiting) and is_reconciling is not moving:
         yield f"Reconciling is {reported.condition('Reconciling').status} with {len(plan.steps)} steps"
     for blocked in plan.blocked:
