@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
+from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.model import roles
 from controller.core.model.serials import member_name
 from controller.core.placement.network_preflight import backend_pools_in
@@ -63,7 +64,7 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
     has_lost_tags = observed.exists and observed.serials is None
-    is_drained = any(record.has_no_traffic for record in found)
+    is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
     # A scale-in must know which VMs get no connections before it chooses others.
     may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
     if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):

@@ -84,9 +84,9 @@ def test_quarantine_command_tags_the_vm(shell: Shell) -> None:
     """The command writes the role into the tags of the VM without waiting for a pass, and `--cancel` removes it."""
     shell.converged(replicas=2)
     assert shell.run("quarantine", "web/web-000001", "--for", "2d").code == 0
-    assert ";requested" in shell.run("observe", "specs").out
+    assert ";requested" in shell.run("observe", "specs", "-o", "json").out
     assert shell.run("quarantine", "web/web-000001", "--cancel").code == 0
-    assert "evenkeel-role" not in shell.run("observe", "specs").out
+    assert "evenkeel-role" not in shell.run("observe", "specs", "-o", "json").out
 
 
 def test_versions_in_azure() -> None:
