@@ -168,7 +168,7 @@ def test_used_resource_loses_its_mark(resource: OrphanedResource) -> None:
     assert any("Evenkeel keeps it" in note for note in later.notes)
 
 
-def test_address_of_a_used_nic_loses_its_mark() -> None:
+def test_address_of_used_nic_is_unmarked() -> None:
     """If somebody uses an orphaned NIC, its address is in use, too."""
     nic = an_orphan(NIC, 31, used_by="/vms/rescue")
     user = f"{nic.id}/ipConfigurations/ipv4"
