@@ -35,8 +35,12 @@ NOT_SIMULATED = {
     *(Prevented.OLD_SET, Prevented.NO_CONSENT, Prevented.NO_NAT_PORT),
     *(Prevented.WAVE, Prevented.FLEETS_ROLLING, Prevented.COST_LIMIT),
     *(Prevented.BUSY, Prevented.CLEANUP, Prevented.IDLE_UNKNOWN, Prevented.CANNOT_DEALLOCATE),
+    *(Prevented.NO_PROGRESS, Prevented.DEADLOCK, Prevented.PROMISE),
 }
-"""The simulation has no slots, admit hook, migration, NAT rules, waves, workers or prices. The tests of these features show their reasons."""
+"""The simulation has no slots, admit hook, migration, NAT rules, waves, workers, prices or faults that last.
+
+The tests of these features show their reasons.
+"""
 
 
 def check(scenario: GuardScenario, event: str) -> None:
