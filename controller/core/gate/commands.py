@@ -61,7 +61,10 @@ def _of_others(context: PlanningContext, member: Member) -> Ledger:
 
 def _too_few(others: Ledger, proposal: Proposal) -> str:
     pool = others.context.pools[proposal.member.name]
-    left = others.counts.available(pool.name)
+    # A VM that is not known to be available is no better than others that may serve.
+    is_unknown = others.context.availability[proposal.member.name].is_unknown
+    answer = Answer.UNKNOWN if is_unknown else Answer.YES
+    left = others.counts.present.get((pool.name, answer), 0)
     if not left:
         return "no other VM would serve"
     if left >= floor.least(others, proposal, pool.name, Answer.YES):

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.gate import commands
 from controller.core.lifecycle import health_reads
 from controller.core.model.hooks import HookResult
+from controller.core.plan import observe_context
 from controller.core.status.conditions import PassFacts, conditions_after
 from controller.spec.values import Action
 from providers.base import Extension, Failure, Health, ProvisioningState
@@ -137,6 +139,18 @@ def test_rollout_replaces_a_silent_template(missing: int) -> None:
     web.edit(NEW)
     web.converge()
     assert web.images == {NEW: 3}
+
+
+def test_commands_take_unknown_vms() -> None:
+    """A command may restart an unknown VM although others are unknown too, but not the only available one."""
+    web, reports = old_fleet()
+    reports.always = silent(vm(2), vm(3))
+    seen = web.one_pass()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    refused = [
+        bool(commands.refusal(context, member, Action.RESTART)) for member in seen.observed.owned
+    ]
+    assert refused == [True, False, False]
 
 
 def test_list_without_health() -> None:
