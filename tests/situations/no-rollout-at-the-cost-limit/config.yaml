@@ -1,0 +1,3 @@
+prices: prices.json
+metrics:
+  load: {exec: [echo, "5"]}

@@ -1,0 +1,2 @@
+metrics:
+  memory: {exec: [cat, memory.json], perMember: true}

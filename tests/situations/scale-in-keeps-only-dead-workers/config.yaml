@@ -1,0 +1,4 @@
+hooks:
+  runner: {command: [./runner.sh]}
+metrics:
+  jobs: {exec: [cat, jobs.json], perMember: true}

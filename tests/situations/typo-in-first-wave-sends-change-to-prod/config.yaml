@@ -1,0 +1,1 @@
+waves: [{match: env=dev, bakeHours: 1}]

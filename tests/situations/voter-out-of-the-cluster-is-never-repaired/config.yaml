@@ -1,0 +1,2 @@
+hooks:
+  etcd: {command: [./admit.sh]}
