@@ -103,59 +103,59 @@ def _lasting(
     return Counter(
         (pool, answer)
         for member in present
-        if (answer := context.serving[member.name]) is not Answer.YES and _is_stuck(context, member)
+        if (answer := context.serving[member.name]) is not Answer.YES
+        and _is_lasting(context, member)
         for pool in (context.pools[member.name].name, None)
     )
 
 
-def _is_stuck(context: PlanningContext, member: Member) -> bool:
+def _is_lasting(context: PlanningContext, member: Member) -> bool:
+    """Whether nothing will bring back a VM that is not available, so that no other work waits for it."""
     candidate = find_candidates(context).get(member.name)
     if member.name in context.decisions.replacing:
         return False
-    if member.name not in context.disruption_records and member.name in without_traffic(
-        context.observed
-    ):
-        return True
+    has_record = member.name in context.disruption_records
+    if not has_record and member.name in without_traffic(context.observed):
+        return True  # Somebody else has taken it out of its backend pool.
     if candidate and _is_next(context, candidate):
         return False
+    # Before the rules for new VMs: a person may stop one of any age.
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
-    found, now = member.instance, context.now
-    is_young = members.may_have_broken_template(member, now)
-    # A substitute is not one of the desired VMs, so the floor is no lower without it.
-    before = found.tags.get(REPLACES)
-    is_successor = before in context.decisions.replacing or (is_young and before in context.pools)
-    is_kept = (
+    is_outage = limits.is_meltdown(context.fleet, context.by_phase)
+    if is_outage or _is_unproven(context, member, candidate):
+        return False
+    may_come_up = classify(member.instance, context.now) in {Phase.CREATING, Phase.RUNNING}
+    is_in_grace = context.now < context.since(member) + grace_period(context.fleet)
+    return not (may_come_up or is_in_grace or depends_on_unknown_power(member.instance))
+
+
+def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate | None) -> bool:
+    """Whether a VM is a substitute, or so young that the template of new VMs may be why it is down."""
+    is_young = members.may_have_broken_template(member, context.now)
+    predecessor = member.instance.tags.get(REPLACES)
+    # A substitute is not one of the wanted VMs, so the floor is no lower without it.
+    is_substitute = predecessor in context.decisions.replacing or (
+        is_young and predecessor in context.pools
+    )
+    is_outdated_and_kept = (
         candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
     )
-    is_young = is_young and not is_kept
-    if is_young or is_successor or limits.is_meltdown(context.fleet, context.by_phase):
-        return False
-    is_settled = classify(found, now) not in {
-        Phase.CREATING,
-        Phase.RUNNING,
-    } and not depends_on_unknown_power(found)
-    return is_settled and now >= context.since(member) + grace_period(context.fleet)
+    return is_substitute or (is_young and not is_outdated_and_kept)
 
 
-def _is_next(context: PlanningContext, one: Candidate) -> bool:
+def _is_next(context: PlanningContext, candidate: Candidate) -> bool:
     """Whether a VM that does not serve is being worked on, or will be without waiting for others."""
-    is_due_later = one.obstacle is not None and one.obstacle.reason in {
+    waits_for = candidate.obstacle.reason if candidate.obstacle else None
+    repair_is_due_later = candidate.reason in REPAIRS and waits_for in {
         Prevented.GRACE_PERIOD,
         Prevented.COOLDOWN,
     }
-    is_repaired = one.reason in REPAIRS and is_due_later
     # A late creation request delays the deletion of a VM only for some minutes.
-    is_delayed = one.obstacle is not None and one.obstacle.reason is Prevented.OPEN_SERIAL
-    return (
-        one.effect is Effect.NONE
-        or is_repaired
-        or is_delayed
-        or (
-            one.effect < Effect.FORBIDS
-            and one.has_begun(context.disruption_records.get(one.member.name))
-        )
-    )
+    is_delayed = waits_for is Prevented.OPEN_SERIAL
+    record = context.disruption_records.get(candidate.member.name)
+    continues = candidate.effect < Effect.FORBIDS and candidate.has_begun(record)
+    return candidate.effect is Effect.NONE or repair_is_due_later or is_delayed or continues
 
 
 def missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:
@@ -167,8 +167,8 @@ def missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[
     has_begun = any(record.drained_at for record in context.disruption_records.values())
     if draft.giving_way and not has_begun:
         return 0
-    marked = [one for one in present if one.name in context.decisions.replacing]
-    others = [one for one in present if one.name not in context.decisions.replacing]
+    marked = [vm for vm in present if vm.name in context.decisions.replacing]
+    others = [vm for vm in present if vm.name not in context.decisions.replacing]
     if not scaling.creatable(context, others, marked):
         return 0
     return max(1, context.fleet.count // early_deletion.ONE_IN)
