@@ -37,12 +37,14 @@ _VOLUNTARY = frozenset(
 
 
 def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
-    """Whether the successor of a VM must keep the promises. A VM that does not work is as good as missing."""
+    """Whether the successor of a VM must keep the promises. A VM that does not work, or whose domain fails, is as good as missing."""
     identity = context.fleet.identity
     is_given_up = identity is not None and member.instance.zone in identity.lost_zones
     if reason not in _VOLUNTARY or is_given_up or kept_promises.is_broken(context, member):
         return False
     pool, domain = _place(context, member)
+    if member.name in context.lost or domain in outage.failing_domains(context):
+        return False
     return domain not in _tried_elsewhere(context).get(pool, ())
 
 

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 _PASSING = frozenset(
     {
         Prevented.AVAILABILITY,
-        Prevented.PROMISE,
         Prevented.OPEN_SERIAL,
         Prevented.MAX_DELETE,
         Prevented.NOT_ADMITTED,

@@ -72,6 +72,16 @@ def test_the_successor_of_a_vm_that_was_deleted_first_is_not_relaxed(
     assert tags.VACATED not in web.tags
 
 
+def test_a_slot_returns_to_its_zone_after_a_rollout() -> None:
+    """A slot without disks waits for capacity in its own zone, although its next VM could be created in another."""
+    web = Web(identity={"keep": ["address"]}, update=quick())
+    web.missing = 1
+    web.fill("2", minutes=30)
+    web.edit(NEW)
+    web.converge(200)
+    assert (web.zones, web.images) == (Counter("123"), {NEW: 3})
+
+
 def test_a_voter_in_a_full_zone_is_kept_until_the_zone_is_excluded() -> None:
     """The wait for a full zone is reported as stalled, and the remedy that it names ends it."""
     web = Web(quorum={}, update=quick())
