@@ -11,7 +11,14 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.disruption.disruption_records import hides_health
+from controller.core.model.availability import (
+    Answer,
+    AvailabilitySource,
+    Phase,
+    classify,
+    depends_on_unknown_power,
+)
 from controller.core.model.reasons import Blocked, Prevented
 
 if TYPE_CHECKING:
@@ -124,8 +131,7 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
     unseen = frozenset(
         one.name
         for one in members
-        if serving[one.name] is Answer.UNKNOWN
-        and (depends_on_unknown_power(one.instance) or context.health[one.name] is Answer.YES)
+        if serving[one.name] is Answer.UNKNOWN and _is_unseen(context, one)
     )
     empty = ServingCounts(serving, pools, {}, unanswered, unseen=unseen)
     every = Counter(key for name in serving for key in empty.counts(name))
@@ -140,6 +146,16 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
     return replace(
         empty, present=present, with_unanswered=every, starting=starting, unreached=unreached
     )
+
+
+def _is_unseen(context: PlanningContext, member: Member) -> bool:
+    """Whether only something that hides its state keeps a VM from being available: patches, or a missing power state."""
+    has_only_no_report = context.availability[member.name].source in {
+        None,
+        AvailabilitySource.HEALTH,
+    }
+    is_hidden = has_only_no_report and hides_health(member.instance)
+    return is_hidden or depends_on_unknown_power(member.instance)
 
 
 def _starting(context: PlanningContext, members: Iterable[Member]) -> dict[str, frozenset[str]]:

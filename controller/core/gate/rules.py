@@ -159,7 +159,8 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     pool = context.pools[member.name]
     trial = ledger.on_trial.get(pool.name)
     has_room = 0 < pool.count < ledger.sizes[pool.name]
-    if trial is None or not has_room or context.health[member.name] is not Answer.YES:
+    works = context.health[member.name] is Answer.YES or member.name in ledger.counts.unseen
+    if trial is None or not (has_room and works):
         return None
     if trial.outdated - ledger.leaving - {member.name}:
         return None

@@ -173,6 +173,10 @@ def _health(context: PlanningContext, pool: Pool | None, member: Member) -> _Fin
         return _Finding(_Kind.BUSY, source, words)
     if instance.health is Health.HEALTHY or not (pool and _must_report(context, pool, member)):
         return None
+    is_installed = extensions.shows_health_extension(pool.template, instance)
+    if not (is_installed or extensions.built_from(pool, member)):
+        words = "the Application Health extension is not installed"
+        return _Finding(_Kind.SILENT, AvailabilitySource.EXTENSIONS, words)
     words = "the Application Health extension has no report for it"
     if instance.is_patching:
         return _Finding(_Kind.AWAITED, source, words)
