@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import pace
 from controller.core.lifecycle import naming_record as naming
 from controller.core.model import manager, serials, tag_values, tags, young_spot
 from controller.core.model.observed import Serials
@@ -154,12 +155,15 @@ def with_records(found: Mapping[str, str], plan: Plan) -> dict[str, str]:
 def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
     """Add the records, and remove ``evenkeel-scarcity`` (the unavailable sizes) if it is empty. Empty tags of the spec stay.
 
-    If there are more tags than Azure allows, those are left out that only save requests.
+    If there are more tags than Azure allows, those are left out without which no work stops and no limit of the spec is exceeded.
     """
     found = with_records(written, plan)
     if not found.get(tags.UNAVAILABLE_SIZES):
         found.pop(tags.UNAVAILABLE_SIZES, None)
-    for name in (tags.UNAVAILABLE_SIZES, tags.REQUESTED):
+    dispensable = [tags.UNAVAILABLE_SIZES, tags.REQUESTED, tags.SUCCESSORS, tags.VACATED]
+    if pace.is_dispensable(tag_values.joined(found, tags.DISRUPTIONS)):
+        dispensable.append(tags.DISRUPTIONS)
+    for name in dispensable:
         if len(found) > tags.TAG_LIMIT:
-            found.pop(name, None)
+            found = tag_values.with_value(found, name, "")
     return found

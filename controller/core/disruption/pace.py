@@ -92,6 +92,11 @@ class Pace:
         return min((end for end, _ in self.periods), default=now) + HOUR
 
 
+def is_dispensable(value: str) -> bool:
+    """Whether a value only has entries that notice a lack of progress: unknown VMs, hung workers and streaks."""
+    return all(entry.startswith(("~", "=", "#")) for entry in value.split())
+
+
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
     end = tag_values.next_minute(now)
     end += timedelta(minutes=-end.minute % _PERIOD_MINUTES)

@@ -50,8 +50,12 @@ def update(
         for step in draft.steps
         if isinstance(step, Operate) and step.reason is Reason.OPERATION
     }
-    # An operation is requested only after its VM has lost the tag that asks for it.
-    steps = [_step(name, tags) for name, tags in changes.items() if name in operated]
+    # An operation is requested only after its VM has lost the tag that asks for it. Any other copy can wait, and could fail.
+    steps = [
+        _step(name, {NEEDS: tags[NEEDS]})
+        for name, tags in changes.items()
+        if name in operated and NEEDS in tags and NEEDS in members[name].instance.tags
+    ]
     unwritable: dict[str, list[str]] = {}
     for name, tags in changes.items():
         is_creating = members[name].instance.provisioning_state is ProvisioningState.CREATING

@@ -3,7 +3,8 @@
 What the scale set lists about a VM is the truth; a VM that it does not list has the role in its own tag ``evenkeel-role``.
 
 The lists decide because they change together, conditionally, and also while a VM is locked. The tag of the VM outlasts them. So that it
-cannot bring back a role that has ended, the list has the entry ``41x`` until the VM is seen without the tag.
+cannot bring back a role that has ended, the list has the entry ``41x`` until the VM is seen without the tag. A quarantine ends
+with a deletion, and a tool may restore the tags of a VM, so after a quarantine that entry stays as long as the VM.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from providers.base import ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
+    from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
 
@@ -41,16 +43,19 @@ def read_list(observed: Observed, name: str, written: Mapping[str, str] | None =
     ``written`` are new values of tags of the scale set, as in a plan.
     """
     value = (written or {}).get(name, tag_values.read(observed, name))
-    known = _by_serial(value, _ENTRIES[name]).keys() | _by_serial(value, _ENDED).keys()
+    known = _named_in(value, name)
     missing = (entry for key, entry in _from_vms(observed, name).items() if key not in known)
     return " ".join((*value.split(), *missing))
 
 
 def list_value(observed: Observed, name: str, entries: str) -> str:
-    """Return what to write so that a list has exactly these entries: it also names the VMs whose tag has a role that has ended."""
-    listed = _by_serial(entries, _ENTRIES[name])
-    ended = (f"{key}x" for key in _from_vms(observed, name) if key not in listed)
-    return " ".join((*entries.split(), *ended))
+    """Return what to write so that a list has exactly these entries: it also names the VMs whose role has ended."""
+    ended = set(_from_vms(observed, name))
+    if name == QUARANTINE:
+        named = _named_in(tag_values.read(observed, name), name)
+        ended |= named.intersection(map(_key, observed.members))
+    ended -= _by_serial(entries, _ENTRIES[name]).keys()
+    return " ".join((*entries.split(), *(f"{key}x" for key in sorted(ended, key=int))))
 
 
 def members_in(observed: Observed, name: str) -> tuple[Member, ...]:
@@ -83,9 +88,15 @@ def outdated_tags(
 
 
 def ended_serials(observed: Observed) -> list[int]:
-    """Return the serial numbers of the VMs whose role has ended, and whose tag may still have it."""
-    values = (tag_values.read(observed, name) for name in _ENTRIES)
-    return [int(key) for value in values for key in _by_serial(value, _ENDED)]
+    """Return the serial numbers of the VMs whose role has ended, and whose entry would be removed by this observation."""
+    warm, quarantine = (_by_serial(tag_values.read(observed, name), _ENDED) for name in _ENTRIES)
+    missing = quarantine.keys() - map(_key, observed.members) if quarantine else set()
+    return sorted(map(int, {*warm, *missing}))
+
+
+def _named_in(value: str, name: str) -> set[str]:
+    """Return the serial numbers that a list names, with its role or as ended."""
+    return {*_by_serial(value, _ENTRIES[name]), *_by_serial(value, _ENDED)}
 
 
 def _warm_role(entry: re.Match[str]) -> str:
@@ -98,7 +109,7 @@ def _quarantine_role(entry: re.Match[str]) -> str:
     return f"quarantined;until={until}{detail}"
 
 
-def _entry(member: Member, name: str) -> str | None:
+def _entry(member: Member, name: str, now: datetime) -> str | None:
     """Return the entry for a list that the tag of a VM stands for; None if it has another role, or an invalid one."""
     key, role = _key(member), member.instance.tags[ROLE]
     if name == WARM:
@@ -107,12 +118,15 @@ def _entry(member: Member, name: str) -> str | None:
     found = _QUARANTINE_ROLE.fullmatch(role)
     if found is None or (until := parse_time(found["until"])) is None:
         return None
-    sign, failed = "?" if found["requested"] else "@", "f" if found["failed"] else ""
+    # The VM may have been restored with an old tag, and serve. So it is drained and kept for a while before it is deleted.
+    sign = "?" if found["requested"] or until <= now else "@"
+    failed = "f" if found["failed"] else ""
     return f"{key}{sign}{tag_values.format_time(until)}{failed}"
 
 
 def _from_vms(observed: Observed, name: str) -> dict[str, str]:
-    return {_key(vm): entry for vm in _tagged(observed) if (entry := _entry(vm, name))}
+    now = observed.observed_at
+    return {_key(vm): entry for vm in _tagged(observed) if (entry := _entry(vm, name, now))}
 
 
 def _tagged(observed: Observed) -> tuple[Member, ...]:
@@ -130,7 +144,7 @@ def _candidates(observed: Observed) -> Iterator[Member]:
 
 def _can_have_role(member: Member) -> bool:
     is_deleting = member.instance.provisioning_state is ProvisioningState.DELETING
-    return not (member.adopted or is_deleting)
+    return _key(member).isdecimal() and not (member.adopted or is_deleting)
 
 
 def _by_serial(value: str, pattern: re.Pattern[str]) -> dict[str, re.Match[str]]:

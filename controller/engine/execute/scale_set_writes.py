@@ -134,7 +134,9 @@ def has_counts(work: ExecutionContext, progress: Progress) -> bool:
     """Whether the scale set has the counts and the warm pool of the plan."""
     found = progress.scale_set.tags if progress.scale_set else {}
     # A VM that is deleted before the first record for its hooks would never be cleaned up.
-    needed = {tags.REPLICAS, tags.WARM, tags.VACATED} | ({tags.GONE} - found.keys())
+    needed = {tags.REPLICAS, tags.WARM} | ({tags.GONE} - found.keys())
+    if tags.VACATED in found or len(found) < tags.TAG_LIMIT:
+        needed.add(tags.VACATED)
     wanted = (one for one in work.plan.records if one[0] in needed)
     return all(tag_values.joined(found, name) == value for name, value in wanted)
 

@@ -12,7 +12,7 @@ The order of the steps makes a crash at any point harmless:
 7. Delete VMs, after observing them and their locks again.
 8. Prepare the disks and NICs of slots. Create VMs under their reserved names. A creation never changes an existing VM.
 9. Delete an empty scale set if the fleet is deleted, or else update its tags.
-10. Install extensions on running VMs. A crash before that only delays them.
+10. Copy records to the tags of VMs, and install extensions on running VMs. A crash before that only delays them.
 11. Delete orphaned resources of deleted VMs, after observing each again.
 12. Change associations and backups. The backups of a deleted fleet are stopped before step 7.
 """
@@ -59,7 +59,10 @@ from providers.base import TagChange
 from providers.errors import Forbidden, ProviderError, Rejected
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from controller.core.model.observed import Memory
+    from controller.core.model.steps import Plan
     from controller.engine.execute.outcome import ExecutionContext, Outcome
 
 
@@ -90,7 +93,8 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await mark_set(work, progress)
     progress = await reserve(work, progress)
     work, progress = await record_counts(work, progress)
-    progress = await change_tags(work, progress)
+    urgent_tags, copies = _tag_steps(work.plan)
+    progress = await change_tags(work, progress, urgent_tags)
     work, progress = await update_in_place(work, progress)
     progress = await change_traffic(work, progress)
     work, progress = await operate_members(work, progress)
@@ -102,6 +106,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await create_members(work, progress)
     progress = await delete_set(work, progress)
     progress = await write_settled(work, progress)
+    progress = await change_tags(work, progress, copies)
     progress = await install_extensions(work, progress)
     progress = await clean_up_orphans(work, progress)
     if not work.fleet.absent:
@@ -109,11 +114,21 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     return Execution(progress.outcomes, progress.memory)
 
 
-async def change_tags(work: ExecutionContext, progress: Progress) -> Progress:
+def _tag_steps(plan: Plan) -> tuple[list[Tag], list[Tag]]:
+    """Split the changes of tags into those that come before other requests, and copies of records that no request waits for."""
+    operated = {step.instance for step in plan.operations}
+    urgent: list[Tag] = []
+    copies: list[Tag] = []
+    for step in plan.steps:
+        if isinstance(step, Tag):
+            can_wait = step.reason is Reason.RECORD_COPIED and step.instance not in operated
+            (copies if can_wait else urgent).append(step)
+    return urgent, copies
+
+
+async def change_tags(work: ExecutionContext, progress: Progress, steps: Sequence[Tag]) -> Progress:
     """Change tags of VMs. Tags of the scale set are changed in ``scale_set_writes``."""
-    for step in work.plan.steps:
-        if not isinstance(step, Tag):
-            continue
+    for step in steps:
         if progress.stopped:
             sentence = "not sent: the pass was stopped earlier"
             progress = progress.with_outcomes(not_sent(Verb.TAG, step.instance, sentence))

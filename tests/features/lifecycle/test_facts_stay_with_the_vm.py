@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from controller.core.model import tag_values, tags
 from providers.base import LockLevel, PowerOperation, TagChange
-from providers.errors import Forbidden
+from providers.errors import Forbidden, ProviderError, Throttled
 from providers.middleware import Call, Middleware
 from tests.features.waves.test_quarantine import quarantined_fleet, request_quarantine
 from tests.features.workers.test_kept_disks import ALL, KEEP, at_night, morning
@@ -38,10 +39,13 @@ def lose_tags(web: RunningFleet) -> None:
     web.new_process()
 
 
+@dataclass(eq=False)
 class _NoVmTags(Middleware):
+    error: ProviderError | None = None
+
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[Any]]) -> Any:
         if isinstance(change.request, TagChange):
-            raise Forbidden("AuthorizationFailed", "the role lacks the permission")
+            raise self.error or Forbidden("AuthorizationFailed", "the role lacks the permission")
         return await call_next()
 
 
@@ -102,7 +106,46 @@ def test_scale_set_decides() -> None:
     assert "a ReadOnly lock forbids changing tags" in web.said
     web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
     web.converge()
-    assert (role(web, vm(1)), tags.QUARANTINE in web.tags) == (None, False)
+    assert (role(web, vm(1)), quarantined(web)) == (None, [])
+
+
+@pytest.mark.parametrize("days", [0, 3])
+def test_restored_role_after_a_cancel(days: int) -> None:
+    """A tool that restores the tags of a VM does not bring back its cancelled quarantine, before or after its end."""
+    web = quarantined_fleet()
+    earlier = role(web, vm(1))
+    web.edit(replicas=4)
+    request_quarantine(web, vm(1))
+    web.converge()
+    web.skip(days * 24 * 60)
+    web.forget()
+    web.by_hand(vm(1), TagChange({tags.ROLE: earlier}))
+    web.run(5)
+    assert (web.requests, role(web, vm(1))) == ([], None)
+    web.edit(replicas=3, scaleIn={"remove": [vm(1)]})
+    web.converge()
+    web.run(5)
+    assert tags.QUARANTINE not in web.tags
+
+
+def test_expired_role_deletes_nothing_at_once() -> None:
+    """A serving VM whose own tag has a quarantine that is over is drained, replaced and kept for an hour."""
+    web = RunningFleet()
+    web.missing = 1
+    web.by_hand(vm(1), TagChange({tags.ROLE: "quarantined;until=2020-01-01T00:00Z"}))
+    web.run(30)
+    assert (web.kinds(vm(1)), web.serving) == (["drain"], {vm(2), vm(3), vm(4)})
+    web.run(45)
+    assert web.names("delete") == [vm(1)]
+
+
+@pytest.mark.parametrize("stale", ["warm", "kept;drained"])
+def test_stale_warm_role(stale: str) -> None:
+    """A serving VM that gets an old warm role back stays a member, and loses the tag."""
+    web = RunningFleet()
+    web.by_hand(vm(1), TagChange({tags.ROLE: stale}))
+    web.run(5)
+    assert (web.requests, role(web, vm(1))) == ([], None)
 
 
 def test_vm_without_role_tag() -> None:
@@ -225,6 +268,25 @@ def test_operation_waits_for_the_tag() -> None:
     assert sorted(web.names("restart")) == [vm(1), vm(2), vm(3)]
 
 
+def test_operations_without_the_tag() -> None:
+    """VMs whose tags can never be changed get each of several operations once."""
+    web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
+    web.provider = _NoVmTags(web.provider)
+    web.edit(operations=[{**RESTART[0], "id": f"restart-{number}"} for number in range(2)])
+    web.converge()
+    assert sorted(web.names("restart")) == sorted([vm(1), vm(2), vm(3)] * 2)
+
+
+def test_copies_delay_no_creation() -> None:
+    """A missing VM is created in a pass in which Azure throttles the copies of records."""
+    web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
+    throttled = Throttled("TooManyRequests", "try again later", until=web.region.clock.now)
+    web.provider = _NoVmTags(web.provider, throttled)
+    web.edit(replicas=4, operations=RESTART)
+    web.one_pass()
+    assert web.names("create") == [vm(4)]
+
+
 def test_operation_after_a_quarantine() -> None:
     """A VM that was in quarantine during an operation gets it when it is back in service."""
     web = quarantined_fleet()
@@ -312,3 +374,14 @@ def test_renamed_and_edited(*, crashes: bool) -> None:
         pass_without_scale_set(web)
     web.converge()
     assert web.images == {OLD: 1, NEW: 2}
+
+
+@pytest.mark.parametrize("free", [1, 2, 3])
+def test_rollout_with_few_free_tags(free: int) -> None:
+    """A rollout that deletes VMs first ends although the scale set has no room for all records about their successors."""
+    web = RunningFleet(update=quick(0, maxSurge=0, maxUnavailable=1))
+    room = tags.TAG_LIMIT - len(web.tags) - free
+    web.write_tags(web.tags | {f"policy-{number}": "x" for number in range(room)})
+    web.edit(NEW)
+    web.converge()
+    assert web.images == {NEW: 3}
