@@ -149,7 +149,7 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     wanted = guard_cost.wanted(fleet, observed, plan)
     # VMs that a cost limit blocks are missing already.
     missing = max(min(1, allowed), allowed - (fleet.count - wanted))
-    off += _uncreated(fleet, members, plan)
+    off += _uncreated(fleet, members, plan, now)
     missing = max(missing, off if is_strict else off + max(1, wanted // 20))
     lowest = 0 if allowed >= fleet.count else 1
     least = min(len(running), wanted, max(lowest, wanted - missing))
@@ -157,13 +157,14 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
         yield f"only {left} running VMs would be left after replacements; {fleet.count} are desired"
 
 
-def _uncreated(fleet: Fleet, members: Collection[Member], plan: Plan) -> int:
+def _uncreated(fleet: Fleet, members: Collection[Member], plan: Plan, now: datetime) -> int:
     """Count the VMs that pools cannot get. A VM that has a substitute does not wait for those of another pool."""
     names = {member.name for member in members}
     if len(fleet.pools) == 1 or all(vm.instance.tags.get(REPLACES) not in names for vm in members):
         return 0
-    on = (vm for vm in members if vm.instance.provisioning_state is ProvisioningState.SUCCEEDED)
-    present = Counter(vm.pool or "" for vm in on) + Counter(step.pool for step in plan.creates)
+    made = (vm for vm in members if vm.instance.provisioning_state is ProvisioningState.SUCCEEDED)
+    present = Counter(vm.pool or "" for vm in made if _counts(vm.instance, now))
+    present.update(step.pool for step in plan.creates)
     return sum(max(0, pool.count - present[pool.name]) for pool in fleet.pools)
 
 
