@@ -136,12 +136,12 @@ def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     # A slot gets its next VM only after this deletion.
     if not proposal.deletes or proposal.early or context.fleet.identity:
         return None
-    # Other work has the surge, and may be waiting for this pool to be whole again.
-    has_no_surge = name not in context.decisions.replacing
-    if has_no_surge and context.health[name] is Answer.NO:
-        return None
     pool = context.pools[name]
-    least = ledger.wanted[pool.name] - budget_of(context.fleet, pool).missing
+    missing = budget_of(context.fleet, pool).missing
+    if context.health[name] is Answer.NO and name not in context.decisions.replacing:
+        # Other work has the surge, and may be waiting for this pool. The next VM follows when this one has a successor.
+        missing = max(1, missing)
+    least = ledger.wanted[pool.name] - missing
     words = "it is kept because no VM can be created in its place yet"
     return Blocked(Prevented.AVAILABILITY, words) if ledger.sizes[pool.name] <= least else None
 

@@ -49,14 +49,15 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     ledger = open_ledger(replace(context, serving=serving), draft.active)
     present = [member for member in draft.active if member.name not in draft.admitted]
     sizes = ledger.sizes + Counter({pool.name: len(new.choices) for pool, new in draft.placed})
+    uncreated = Counter({pool.name: pool.count for pool in context.fleet.pools}) - sizes
     return replace(
         ledger,
         context=context,
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
-        lasting=_lasting(context, present),
-        uncreated=Counter({pool.name: pool.count for pool in context.fleet.pools}) - sizes,
+        lasting=_lasting(context, present, uncreated),
+        uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_successor=lambda name, leaving: successor.obstacle(
             context, find_candidates(context)[name], leaving
@@ -97,19 +98,19 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 def _lasting(
-    context: PlanningContext, present: Sequence[Member]
+    context: PlanningContext, present: Sequence[Member], uncreated: Counter[str]
 ) -> Counter[tuple[str | None, Answer]]:
     """Count the VMs that are not available and will stay so, by pool or fleet and by whether they may serve."""
     return Counter(
         (pool, answer)
         for member in present
         if (answer := context.serving[member.name]) is not Answer.YES
-        and _is_lasting(context, member)
+        and _is_lasting(context, member, uncreated)
         for pool in (context.pools[member.name].name, None)
     )
 
 
-def _is_lasting(context: PlanningContext, member: Member) -> bool:
+def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:
     """Whether nothing will bring back a VM that is not available, so that no other work waits for it."""
     candidate = find_candidates(context).get(member.name)
     if member.name in context.decisions.replacing:
@@ -118,7 +119,9 @@ def _is_lasting(context: PlanningContext, member: Member) -> bool:
     if not has_record and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
     if candidate and _is_next(context, candidate):
-        return False
+        gets_no_vm = uncreated[context.pools[member.name].name] > 0
+        if not (gets_no_vm and candidate.action is Action.REPLACE):
+            return False
     # Before the rules for new VMs: a person may stop one of any age.
     if disruption_blockers.is_off_on_purpose(context, member):
         return True

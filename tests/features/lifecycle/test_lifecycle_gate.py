@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from providers.base import PowerOperation
-from providers.simulated.world.scenario import HealthFault
+from controller.core.model import tags
+from providers.base import PowerOperation, Priority
+from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
@@ -69,3 +70,47 @@ def test_pool_without_quota_stops_no_other() -> None:
     web.edit(**_with_first_pool(NEW, sizes=["Standard_D2as_v5"]))
     web.until(lambda: len(web.sent("delete")) == 3)
     assert [request.serving for request in web.sent("delete")] == [3, 3, 3]
+
+
+def test_unhealthy_vms_wait_for_successors() -> None:
+    """If all VMs are unhealthy and the new size has no quota, a rollout without a surge deletes only one."""
+    steps = [{"members": "100%"}]
+    web = RunningFleet(replicas=6, update={"maxSurge": 0, "maxUnavailable": 1, "steps": steps})
+    web.scenario(quotas={"standardDASv5Family": 0})
+    web.region.add(HealthFault())
+    web.run(40)
+    web.edit(sizes=["Standard_D2as_v5"])
+    web.run(20)
+    assert (len(web.vms), web.stalled) == (5, "Quota")
+
+
+def _rolling_beside(**second: Any) -> RunningFleet:
+    """Return a fleet, more than a day old, whose first pool has the only additional VM."""
+    web = RunningFleet(**_with_first_pool(OLD, **second), update=quick(maxSurge=1), repair=REPAIR)
+    web.skip(1500)
+    web.edit(**_with_first_pool(NEW, **second))
+    web.until(lambda: web.sent("create"))
+    return web
+
+
+def test_repair_without_quota_stops_after_one() -> None:
+    """A pool without quota and surge loses only one of two dead VMs, and the VM with a successor does not wait for the other."""
+    web = _rolling_beside(replicas=9, sizes=["Standard_D2as_v5"])
+    first = sorted(name for name, found in web.vms.items() if found.tags[tags.POOL] == "back")[:2]
+    web.scenario(quotas={"standardDASv5Family": 0})
+    web.region.add(*(HealthFault(instance=name) for name in first))
+    web.missing = 2
+    web.run(40)
+    assert (len(web.vms.keys() & first), len(web.sent("delete"))) == (1, 2)
+
+
+def test_evicted_pool_stops_no_other() -> None:
+    """The rollout of one pool ends while the held VMs of another are evicted and get no successors."""
+    web = _rolling_beside(spot={"evictionPolicy": "Deallocate"})
+    spot = [name for name, found in web.vms.items() if found.tags[tags.POOL] == "back"]
+    web.hold(*spot)
+    web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+    for name in spot:
+        web.evict(name)
+    web.missing = 3
+    web.until(lambda: web.images == {NEW: 3})
