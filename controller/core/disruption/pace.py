@@ -18,10 +18,12 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.streaks import Streak, parse_streaks
 from controller.core.model import tag_values
+from controller.core.model.availability import is_also_degraded
+from controller.core.model.serials import serial_of
 from controller.core.model.tags import DISRUPTIONS
 
 if TYPE_CHECKING:
-    from controller.core.model.observed import Observed
+    from controller.core.model.observed import Member, Observed
 
 HOUR = timedelta(hours=1)
 _PERIOD_MINUTES = 5
@@ -29,6 +31,7 @@ _PERIOD = re.compile(rf"({tag_values.TIME}):(\d{{1,4}})")
 _NOTICED = re.compile(rf"\*{_PERIOD.pattern}")
 MAX_NOT_SERVING = 8
 _NOT_SERVING = re.compile(rf"\?(\d{{1,8}}):({tag_values.TIME})")
+_UNHEALTHY = re.compile(rf"%(\d{{1,8}}):({tag_values.TIME})")
 _UNKNOWN = re.compile(rf"~(\d{{1,8}}):({tag_values.TIME})")
 _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
 _CLOSED = re.compile(r"=(\d{1,8})")
@@ -50,6 +53,7 @@ class Pace:
         unknown: Since when no source has confirmed VMs whose availability is unknown.
         served_closed: The VMs in a drain that were seen to serve after their hooks had acted.
         streaks: How the latest replacements have ended.
+        unhealthy: Takes the place of ``not_serving`` for VMs that are also degraded: that time must not shorten a grace period.
     """
 
     periods: _Periods = ()
@@ -60,6 +64,7 @@ class Pace:
     unknown: tuple[tuple[int, datetime], ...] = ()
     served_closed: tuple[int, ...] = ()
     streaks: tuple[Streak, ...] = ()
+    unhealthy: tuple[tuple[int, datetime], ...] = ()
 
     @property
     def count(self) -> int:
@@ -71,13 +76,22 @@ class Pace:
         """The value of ``evenkeel-disruptions``."""
         entries = [f"{tag_values.format_time(end)}:{number}" for end, number in self.periods]
         refusal = [f"!{tag_values.format_time(self.refused_at)}"] if self.refused_at else []
-        down = (f"?{serial}:{tag_values.format_time(since)}" for serial, since in self.not_serving)
+        down = (
+            f"{sign}{serial}:{tag_values.format_time(since)}"
+            for sign, times in (("?", self.not_serving), ("%", self.unhealthy))
+            for serial, since in times
+        )
         noticed = (f"*{tag_values.format_time(end)}:{number}" for end, number in self.noticed)
         zones = (f"^{zone}:{tag_values.format_time(since)}" for zone, since in self.recovered)
         unknown = (f"~{serial}:{tag_values.format_time(since)}" for serial, since in self.unknown)
         closed = (f"={serial}" for serial in self.served_closed)
         streaks = (streak.text for streak in self.streaks)
         return " ".join((*entries, *refusal, *down, *noticed, *zones, *unknown, *closed, *streaks))
+
+    def down_since(self, member: Member, now: datetime) -> datetime | None:
+        """Return the recorded time since which a VM has been down."""
+        times = self.unhealthy if is_also_degraded(member.instance, now) else self.not_serving
+        return dict(times).get(serial_of(member.name) or 0)
 
     def with_marked(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""
@@ -120,14 +134,15 @@ def read_pace(observed: Observed) -> Pace:
         return Pace()
     refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
     refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
-    down = tuple((int(serial), since) for serial, since in _times(_NOT_SERVING, entries, now))
+    down, unhealthy, unknown = (
+        tuple((int(serial), since) for serial, since in _times(pattern, entries, now))
+        for pattern in (_NOT_SERVING, _UNHEALTHY, _UNKNOWN)
+    )
     periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
-    unknown = tuple((int(serial), since) for serial, since in _times(_UNKNOWN, entries, now))
     recovered = _times(_RECOVERED, entries, now)
     closed = tuple(int(entry[1]) for entry in filter(None, map(_CLOSED.fullmatch, entries)))
-    return Pace(
-        periods, refused_at, down, noticed, recovered, unknown, closed, parse_streaks(entries, now)
-    )
+    streaks = parse_streaks(entries, now)
+    return Pace(periods, refused_at, down, noticed, recovered, unknown, closed, streaks, unhealthy)
 
 
 def _times(

@@ -10,7 +10,7 @@ from controller.core.disruption import causes, hung, progress, rebalance
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
 from controller.core.model import tag_values
-from controller.core.model.availability import UNHEALTHY_PHASES, Phase, classify
+from controller.core.model.availability import UNHEALTHY_PHASES, Phase, classify, is_also_degraded
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -37,8 +37,7 @@ def new_tag_value(
     """Return the value of ``evenkeel-disruptions`` after a plan has marked these VMs, and has left these records."""
     before = read_pace(context.observed)
     pace = replace(
-        before,
-        not_serving=_not_serving(context, dict(before.not_serving)),
+        _with_down_times(context, before),
         recovered=tuple(sorted(outage.recoveries(context).items())),
         unknown=_unknown(context, dict(before.unknown)),
         refused_at=_refused_at(context, before.refused_at),
@@ -82,26 +81,29 @@ def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]
     return sum(reasons.get(key) is not Reason.EVICTION_NOTICE for key in ended)
 
 
-def _not_serving(
-    context: PlanningContext, stored: Mapping[int, datetime]
-) -> tuple[tuple[int, datetime], ...]:
-    """Return since when VMs have not served, as far as the next process may need that."""
+def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
+    """Record since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     needs_times = bool(context.fleet.repair or context.disruption_records or is_rolling)
     records_all = needs_times and context.memory.is_first_pass
-    keeps_stored = needs_times and bool(stored)
+    keeps_stored = needs_times and bool(before.not_serving or before.unhealthy)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
     failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()
     if not (records_all or keeps_stored or failing_zones):
-        return ()
-    times: list[tuple[datetime, int]] = []
+        return replace(before, not_serving=(), unhealthy=())
+    times: list[tuple[datetime, int, bool]] = []
     for member in _down_members(context):
-        serial = serial_of(member.name) or 0
-        if records_all or serial in stored or member.instance.zone in failing_zones:
-            times.append(
-                (stored.get(serial) or tag_values.next_minute(context.since(member)), serial)
-            )
-    return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+        stored = before.down_since(member, context.now)
+        if records_all or stored or member.instance.zone in failing_zones:
+            since = stored or tag_values.next_minute(context.since(member))
+            is_degraded = is_also_degraded(member.instance, context.now)
+            times.append((since, serial_of(member.name) or 0, is_degraded))
+    oldest = sorted(times)[:MAX_NOT_SERVING]
+    return replace(
+        before,
+        not_serving=tuple((serial, since) for since, serial, degraded in oldest if not degraded),
+        unhealthy=tuple((serial, since) for since, serial, degraded in oldest if degraded),
+    )
 
 
 def _unknown(

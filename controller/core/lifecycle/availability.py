@@ -336,8 +336,12 @@ def _known_times(context: PlanningContext) -> tuple[dict[str, datetime], dict[st
     memory, pace = context.memory, read_pace(context.observed)
     down = {name: moment for name, _, moment in memory.not_serving_since}
     unconfirmed = dict(memory.unconfirmed_since)
-    for known, stored in ((down, dict(pace.not_serving)), (unconfirmed, dict(pace.unknown))):
-        for member in context.by_phase.active if stored else ():
-            if not member.adopted and (moment := stored.get(serial_of(member.name) or 0)):
+    unknown = dict(pace.unknown)
+    for member in context.by_phase.active if pace.not_serving or pace.unhealthy or unknown else ():
+        for known, moment in (
+            (down, pace.down_since(member, context.now)),
+            (unconfirmed, unknown.get(serial_of(member.name) or 0)),
+        ):
+            if moment and not member.adopted:
                 known[member.name] = min(moment, known.get(member.name, context.now))
     return down, unconfirmed

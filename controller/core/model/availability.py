@@ -204,6 +204,12 @@ def has_failed_extension(instance: Instance) -> bool:
     )
 
 
+def is_also_degraded(instance: Instance, now: datetime) -> bool:
+    """Whether an unhealthy VM also shows a failed operation or extension, which may be much older."""
+    states = (instance.provisioning_state, *(found.state for found in instance.extensions or ()))
+    return not _FAILED.isdisjoint(states) and classify(instance, now) is Phase.UNHEALTHY
+
+
 def is_normal(instance: Instance) -> bool:
     """Whether Azure shows a VM as running at any time of a pass, and shows no failure. Most VMs do, so searches for others skip it."""
     return (

@@ -9,6 +9,7 @@ import pytest
 
 from controller.core.gate import commands
 from controller.core.lifecycle import health_reads
+from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
 from controller.core.plan import observe_context
 from controller.core.status.conditions import PassFacts, conditions_after
@@ -265,3 +266,39 @@ def test_kept_vm_ends_its_first_boot() -> None:
     web.needs = 2
     web.until(lambda: web.sent("deallocate"), 40)
     assert web.minute >= 20
+
+
+@pytest.mark.parametrize("is_upgrade", [False, True])
+def test_failed_extension_shortens_no_grace_period(is_upgrade: bool) -> None:
+    """A VM whose extension failed long ago gets the whole grace period when it turns unhealthy, also by the record of 0.2.0."""
+
+    def failing(health: Health) -> Callable[[Instance], Instance]:
+        def shown(instance: Instance) -> Instance:
+            if instance.name != vm(1):
+                return instance
+            own = (replace(own, state=ProvisioningState.FAILED) for own in instance.extensions)
+            extensions = (*instance.extensions, foreign) if is_upgrade else tuple(own)
+            return replace(instance, extensions=extensions, health=health)
+
+        return shown
+
+    def single_passes(count: int) -> None:
+        for _ in range(count):
+            web.new_process()
+            web.run(1)
+
+    foreign = Extension("MDE.Linux", ProvisioningState.FAILED)
+    web, reports = old_fleet(repair={"actions": ["Restart"], "graceMinutes": 10})
+    web.missing = 1
+    if is_upgrade:
+        since = tag_values.format_time(web.region.clock.now)
+        web.write_tags(web.tags | {tags.DISRUPTIONS: f"?1:{since}"})
+    else:
+        reports.always = failing(Health.HEALTHY)
+        single_passes(1)
+    web.skip(60)
+    reports.always = failing(Health.UNHEALTHY)
+    single_passes(9)
+    assert web.sent("restart") == []
+    single_passes(6)
+    assert web.names("restart") == [vm(1)]
