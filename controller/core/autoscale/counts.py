@@ -12,7 +12,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.off_hours import lowest_count
-from controller.core.autoscale.replicas import PoolCount, basis_of, format_counts, parse_counts
+from controller.core.autoscale.replicas import (
+    Basis,
+    PoolCount,
+    basis_of,
+    format_counts,
+    parse_counts,
+)
 from controller.core.disruption import disruption_records
 from controller.core.migration import share
 from controller.core.model import tag_values, tags
@@ -110,6 +116,12 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
             entry = stored[pool.name]
             if existing[pool.name] > entry.count and (entry.state.since or now) < created_at:
                 stored[pool.name] = _with_all(entry, existing[pool.name])
+    # If Evenkeel's other tags are there, a missing entry was not lost: the pool has had ``replicas`` so far.
+    for pool in fleet.pools if observed.serials else ():
+        if pool.autoscale and (size := existing[pool.name]):
+            stored.setdefault(
+                pool.name, PoolCount(State(size), size, basis=Basis.of_replicas(size))
+            )
     found = {
         pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
         for pool in fleet.pools

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from controller.core.autoscale import counts, edits
 from controller.core.autoscale.decide import decide
 from controller.core.autoscale.members import members_of
-from controller.core.autoscale.replicas import KEPT_STARTUPS, parse_counts
+from controller.core.autoscale.replicas import KEPT_STARTUPS, basis_of, parse_counts
 from controller.core.model.autoscale import State
 from controller.core.model.availability import CREATION_TIMEOUT, Answer, Phase, classify
 from controller.core.rollout.progress import key_of_pool
@@ -54,6 +54,7 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
     remembered = after_observation(context)
     starting = {name for name, _ in remembered.starting}
     decisions: dict[str, Decision] = {}
+    followed: list[Autoscale] = []
     for pool in (one for one in fleet.pools if one.name in entries):
         if pool.autoscale and samples_of is None:
             continue
@@ -67,13 +68,16 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
             context.now,
         )
         if pool.autoscale:
-            entry, decision = edits.judge(pool.autoscale, entry, decision)
+            known = (pool.autoscale, *context.memory.scaling.rules)
+            earlier = next((rules for rules in known if basis_of(rules) == entry.basis), None)
+            entry, decision = edits.judge(pool.autoscale, earlier, entry, decision)
+            followed += filter(None, [pool.autoscale, earlier])
         decisions[pool.name] = decision
         # The plan records a lowered maximum when its deletions are approved.
         entries[pool.name] = entry if decision.is_edit else entry.with_state(decision.state)
     return Decided(
         counts.tag_value(fleet, observed, entries),
-        remembered,
+        replace(remembered, rules=tuple(followed)),
         decisions,
     )
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.decision import Cause, Wait
+from controller.core.autoscale.demand import members_for
 from controller.core.autoscale.replicas import Edit, basis_of
 
 if TYPE_CHECKING:
@@ -21,12 +22,26 @@ if TYPE_CHECKING:
 _UNAPPROVED = Wait("an edit of autoscale lowers the count, and may need an approval")
 
 
-def judge(rules: Autoscale, entry: PoolCount, decision: Decision) -> tuple[PoolCount, Decision]:
-    """Return the entry with what an edit leaves, and the decision without a scale-in that is not accepted yet."""
-    basis, left = basis_of(rules), _left_in_the_end(decision)
-    is_edited = entry.basis is not None and basis.may_need_fewer_than(entry.basis)
-    if left is None:
+def judge(
+    rules: Autoscale, earlier: Autoscale | None, entry: PoolCount, decision: Decision
+) -> tuple[PoolCount, Decision]:
+    """Return the entry with what an edit leaves, and the decision without a scale-in that is not accepted yet.
+
+    ``earlier`` are the rules that the count follows; None if this process has not seen them.
+    """
+    basis = basis_of(rules)
+    if decision.missing and decision.off_hours is None:
         return replace(entry, basis=entry.basis or basis), decision
+    left = min(
+        decision.count, max([decision.minimum, *(need.wish or 0 for need in decision.needs)])
+    )
+    is_edited = entry.basis is not None and basis.may_need_fewer_than(entry.basis)
+    if is_edited:
+        needed = _lasting_need(rules, entry, decision)
+        fewer = _lasting_need(earlier, entry, decision) - needed
+        is_edited = fewer > 0 or not _keeps_schedules(rules, earlier)
+        # An override or a schedule may hold the count for now, and would only delay the deletions.
+        left = min(left, max(needed, entry.count - fewer))
     if left >= entry.count or not (is_edited or entry.edit):
         return replace(entry, basis=basis, edit=None), decision
     # Demand that falls after the edit is not part of it.
@@ -41,7 +56,8 @@ def judge(rules: Autoscale, entry: PoolCount, decision: Decision) -> tuple[PoolC
         state=entry.state,
         wait=_UNAPPROVED,
     )
-    return replace(entry, edit=edit), decision if decision.is_edit else kept
+    goes_ahead = decision.is_edit or decision.count > entry.count
+    return replace(entry, edit=edit), decision if goes_ahead else kept
 
 
 def accepted(entry: PoolCount, *, is_approved: bool) -> PoolCount:
@@ -51,10 +67,17 @@ def accepted(entry: PoolCount, *, is_approved: bool) -> PoolCount:
     return replace(entry, basis=entry.edit.basis, edit=None if is_approved else entry.edit)
 
 
-def _left_in_the_end(decision: Decision) -> int | None:
-    """Return the count without the delays of a scale-in; None while a metric is unknown."""
-    if decision.missing and decision.off_hours is None:
-        return None
-    return min(
-        decision.count, max([decision.minimum, *(need.wish or 0 for need in decision.needs)])
-    )
+def _lasting_need(rules: Autoscale | None, entry: PoolCount, decision: Decision) -> int:
+    """Return what ``minReplicas`` and the metrics need for the present demand; the count if that is unknown."""
+    demand = {need.name: need.expected or 0 for need in decision.needs if not need.missing}
+    if rules is None or any(metric.name not in demand for metric in rules.metrics):
+        return entry.count
+    needs = (members_for(demand[each.name], each.target_per_member, 0) for each in rules.metrics)
+    return max([rules.min_replicas, *needs])
+
+
+def _keeps_schedules(rules: Autoscale, earlier: Autoscale | None) -> bool:
+    """Whether an edit has certainly removed no minimum of a schedule, and changed no off-hours."""
+    if earlier is None or rules.off_hours != earlier.off_hours:
+        return False
+    return all(schedule in rules.schedules for schedule in earlier.schedules)

@@ -65,10 +65,14 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     total = counts.with_spare(context.fleet, pool, override.replicas)
     deleted = existing[pool.name] - max(total, pool.count * override.is_minimum)
+    when = ""
+    if not (pool.autoscale or limits.is_large_deletion(deleted, existing.total())):
+        # The way back to ``replicas`` needs no approval, so it would carry out such an edit.
+        deleted, when = existing[pool.name] - pool.wanted.left, " when the override ends"
     if not limits.is_large_deletion(deleted, existing.total()):
         return None
     return (
-        f"{deleted} of {existing.total()} VMs would be deleted, which is more than "
+        f"{deleted} of {existing.total()} VMs would be deleted{when}, which is more than "
         f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
     )
 

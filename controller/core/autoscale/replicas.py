@@ -45,6 +45,11 @@ class Basis(NamedTuple):
     minimum: int
     digest: str
 
+    @classmethod
+    def of_replicas(cls, replicas: int) -> Basis:
+        """Return the basis of a count that a spec without ``autoscale`` has set."""
+        return cls(replicas, "0000")
+
     def may_need_fewer_than(self, earlier: Basis) -> bool:
         """Whether these rules can give a lower count for the same demand."""
         return self.digest != earlier.digest or self.minimum < earlier.minimum

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from controller.core.model.reasons import Blocked, Prevented
     from controller.core.model.spot_notices import Notices
     from controller.core.model.waves import Policy
-    from controller.spec.values import Action, Fleet, Hold, PoolVersion, Template
+    from controller.spec.values import Action, Autoscale, Fleet, Hold, PoolVersion, Template
     from providers.base import Catalog, Health, Instance, Lock, OrphanedResource, Priority, ScaleSet
     from providers.migration import OldSet
     from providers.slots import SlotResource
@@ -195,6 +195,7 @@ class ScalingMemory:
         starting: VMs that have not served yet, and since when they are starting.
         startups: Start-up times that are not stored yet, with the name of the pool.
         forecast: The latest check of the quota for schedules.
+        rules: The ``autoscale`` of the pools then, and the earlier ones that their counts still followed.
     """
 
     replicas: tuple[tuple[str, int], ...] = ()
@@ -203,6 +204,7 @@ class ScalingMemory:
     starting: tuple[tuple[str, datetime], ...] = ()
     startups: tuple[tuple[str, timedelta], ...] = ()
     forecast: Forecast | None = None
+    rules: tuple[Autoscale, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 import pytest
 
+from controller.core.autoscale import overrides
 from controller.core.model import tags
+from controller.core.model.autoscale import Override
 from controller.core.model.observed import Removal
-from controller.core.plan import plan
+from controller.core.plan import observe_context, plan
 from controller.core.protection.large_removal import is_requested, removal_of
 from tests.harness.scaling_fleet import TARGET, ScalingFleet, autoscale
 
@@ -19,7 +22,7 @@ FAIR = {"name": "fair", "date": "2099-01-05", "readyAt": "08:00", "until": "18:0
 LOST_METRICS = autoscale(metrics=[], schedules=[FAIR | {"minReplicas": 6}])
 
 
-def with_target(factor: int) -> dict[str, Any]:
+def with_target(factor: float) -> dict[str, Any]:
     return autoscale(metrics=[{"name": "load", "targetPerMember": TARGET * factor}])
 
 
@@ -108,3 +111,84 @@ def test_override_gets_spare_vms() -> None:
     wanted = web.plan.counts[""]
     assert (wanted.written, wanted.override, wanted.spare, wanted.count) == (2, 4, 2, 6)
     assert "adds 2 VMs to 4 replicas" in web.said
+
+
+@pytest.mark.parametrize("is_minimum", [False, True])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_edit_during_an_override(*, is_minimum: bool, restarts: bool) -> None:
+    """An override that holds the count does not hide an edit, which would delete the VMs when it ends."""
+    web = busy()
+    web.scale(16, 5, is_minimum=is_minimum)
+    web.edit(autoscale=with_target(10))
+    if restarts:
+        web.new_process()
+    web.run(25)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+
+
+def peak(web: ScalingFleet, minutes: int) -> list[dict[str, Any]]:
+    now = web.region.clock.now
+    start, end = now - timedelta(minutes=1), now + timedelta(minutes=minutes)
+    return [
+        {"name": "peak", "readyAt": f"{start:%H:%M}", "until": f"{end:%H:%M}", "minReplicas": 16}
+    ]
+
+
+def test_edit_during_a_schedule() -> None:
+    """Metrics that are lost while a schedule holds the count need the approval, too."""
+    web = busy()
+    schedules = peak(web, 8)
+    web.edit(autoscale=autoscale(schedules=schedules))
+    web.run(2)
+    web.edit(autoscale=autoscale(schedules=schedules, metrics=[]))
+    web.run(30)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_small_edit_during_a_schedule() -> None:
+    """The VMs that only a schedule wants are not taken for a part of the edit."""
+    web = busy()
+    schedules = peak(web, 8)
+    web.edit(autoscale=autoscale(schedules=schedules))
+    web.run(2)
+    web.needs = 4
+    web.edit(autoscale=with_target(2) | {"schedules": schedules})
+    web.until(lambda: web.sent("delete"), 40)
+    assert not any(one.report.plan.approval for one in web.passes)
+
+
+@pytest.mark.parametrize(
+    "edited",
+    [autoscale(schedules=[FAIR | {"minReplicas": 6}]), with_target(0.5)],
+    ids=["added schedule", "lower target"],
+)
+def test_edit_that_lowers_nothing(edited: dict[str, Any]) -> None:
+    """While the count follows falling demand, an edit that can only raise it needs no approval."""
+    web = busy()
+    web.needs = 1
+    web.run(2)
+    web.edit(autoscale=edited)
+    web.until(lambda: web.sent("delete"), 40)
+    assert not any(one.report.plan.approval for one in web.passes)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_autoscale_in_place_of_replicas(*, restarts: bool) -> None:
+    """Rules that leave far fewer VMs than the `replicas` before them need the approval."""
+    web = ScalingFleet(16, replicas=16)
+    web.edit(replicas=None, autoscale=LOST_METRICS)
+    if restarts:
+        web.new_process()
+    web.run(25)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_override_while_an_edit_waits() -> None:
+    """An override needs consent if its end would carry out an edit that waits for approval."""
+    web = ScalingFleet(replicas=16)
+    web.edit(replicas=1)
+    seen, now = web.preview(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    keeping = Override(16, now + timedelta(hours=1), "ana", "test", is_minimum=False)
+    consent = overrides.needed_consent(context, context.fleet.pools[0], keeping)
+    assert (consent or "").startswith("15 of 16 VMs would be deleted when the override ends")
