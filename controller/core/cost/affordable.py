@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance
 from controller.core.model.reasons import Prevented
-from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import slot_of
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -36,7 +36,7 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     by_phase = context.by_phase
     present = (*by_phase.active, *filter(context.counts, by_phase.failed))
     members = [vm for vm in present if vm.name not in context.lost]
-    doubles = _doubles(context, members)
+    doubles = find_doubles(context, members)
     single = [vm for vm in members if vm.name not in doubles]
     growth = _Growth(context, allowance(context, single))
     for pool in fleet.pools:
@@ -96,7 +96,7 @@ class _Growth:
             self.refusals[pool.name] = refusal
             is_given_up = member.instance.zone in self.context.fleet.placement.excluded
             if not (is_given_up or after.terms.surely_exceeds(after.allowed)):
-                words = f"it is kept, because {after.terms.excess(after.allowed)}"
+                words = f"kept, because {after.terms.excess(after.allowed)}"
                 self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
 
     def grow(self, pool: Pool) -> None:
@@ -136,21 +136,3 @@ def _highest_slot(context: PlanningContext, pool: Pool) -> int:
     members = context.members_of(pool, context.by_phase.live) if context.fleet.identity else ()
     slots = (slot_of(context.fleet.ref, vm.instance) for vm in members)
     return max((slot.number for slot in slots if slot), default=0)
-
-
-def _doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
-    """Return the VMs that share their place with another one, each with the name of the one that stays.
-
-    That is the original VM, else its successor, else its substitute; but none in a zone that the spec has given up.
-    """
-    by_name = {vm.name: vm for vm in members}
-    sharing: dict[str, list[Member]] = {}
-    for vm in sorted(members, key=lambda vm: SUBSTITUTE_FOR in vm.instance.tags):
-        if name := vm.instance.tags.get(SUBSTITUTE_FOR) or vm.instance.tags.get(REPLACES):
-            sharing.setdefault(name, [by_name[name]] if name in by_name else []).append(vm)
-    excluded = context.fleet.placement.excluded
-    found: dict[str, str] = {}
-    for group in sharing.values():
-        stays, *others = sorted(group, key=lambda vm: vm.instance.zone in excluded)
-        found |= {vm.name: stays.name for vm in others}
-    return found

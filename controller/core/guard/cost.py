@@ -9,7 +9,7 @@ from controller.core.cost.record import parse_record
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Prevented, Reason
-from controller.core.model.tags import COST
+from controller.core.model.tags import COST, REPLACES, SUBSTITUTE_FOR
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
@@ -30,6 +30,42 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     # A pool that has become smaller keeps its VMs until another one may grow.
     most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
     return min(fleet.count, (most & (allowed or serving)).total())
+
+
+def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[str]:
+    """Return the VMs that a scale-in takes from a pool without too many, although no other VM has their place."""
+    if not _is_limited(plan):
+        return []
+    victims = {
+        victim.instance
+        for step in plan.deletes
+        if step.reason is Reason.SCALE_IN
+        for victim in step.victims
+    }
+    staying = (vm for vm in observed.owned if vm.name not in victims)
+    taken = {name for vm in staying for name in _places(vm)}
+    named = {name.lower() for name in fleet.scale_in.remove}
+    return [
+        vm.name
+        for vm in observed.owned
+        if vm.name in victims and not (_places(vm) & taken or vm.name.lower() in named)
+        if vm.instance.zone not in fleet.placement.excluded
+        if not _may_be_surplus(fleet, observed, vm)
+    ]
+
+
+def _places(member: Member) -> set[str]:
+    """Return the names of a VM and of those in whose place it was created."""
+    named = map(member.instance.tags.get, (REPLACES, SUBSTITUTE_FOR))
+    return {member.name, *filter(None, named)}
+
+
+def _may_be_surplus(fleet: Fleet, observed: Observed, member: Member) -> bool:
+    """VMs that are adopted, or whose pool is not in the spec, may belong to any pool."""
+    counts, own = {pool.name: pool.count for pool in fleet.pools}, member.pool or ""
+    others = counts.keys() - {own}
+    most = sum((vm.pool or "") not in others for vm in observed.members)
+    return most > counts.get(own, 0)
 
 
 def _is_limited(plan: Plan) -> bool:

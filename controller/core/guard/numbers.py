@@ -37,6 +37,8 @@ def check(proposal: Proposal) -> Iterator[str]:
     yield from _deletion_limits(fleet, observed, plan, now)
     yield from _removed_pools(fleet, observed, plan)
     yield from _availability(fleet, observed, plan, now)
+    for name in guard_cost.taken_for_the_limit(fleet, observed, plan):
+        yield f"{name} would be deleted for a cost limit, although no other VM has its place"
     yield from _replacements(fleet, observed, plan, now)
     yield from _numbers(fleet, observed, plan, now)
 

@@ -9,13 +9,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import Prevented
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -44,42 +45,39 @@ def guards(context: PlanningContext, active: Sequence[Member]) -> tuple[KeptBesi
     return (KeptBesideSubstitutes(kept),) if kept else ()
 
 
+def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
+    """Return the VMs that share their place with another one, each with the name of the one that stays.
+
+    That is the original VM, else its successor, else its substitute; but none in a zone that the spec has given up.
+    """
+    by_name = {vm.name: vm for vm in members}
+    sharing: dict[str, list[Member]] = {}
+    working_first = sorted(members, key=lambda vm: (context.health[vm.name] is Answer.NO, vm.name))
+    for vm in sorted(working_first, key=lambda vm: SUBSTITUTE_FOR in vm.instance.tags):
+        if name := vm.instance.tags.get(SUBSTITUTE_FOR) or vm.instance.tags.get(REPLACES):
+            sharing.setdefault(name, [by_name[name]] if name in by_name else []).append(vm)
+    excluded = context.fleet.placement.excluded
+    found: dict[str, str] = {}
+    for group in sharing.values():
+        stays, *others = sorted(group, key=lambda vm: vm.instance.zone in excluded)
+        found |= {vm.name: stays.name for vm in others}
+    return found
+
+
 def _kept(
     context: PlanningContext, pool: Pool, active: Sequence[Member]
 ) -> Iterator[tuple[str, DeletionBlocker]]:
     members = context.members_of(pool, active)
-    names = {one.name for one in members}
-    # The VMs of a zone that was given up are deleted in favour of their substitutes.
-    excluded = context.fleet.placement.excluded
-    wanted = {one.name for one in members if one.instance.zone not in excluded}
-    # If a VM is being replaced or gone, its successor has its place.
-    successors = (one.instance.tags for one in members if SUBSTITUTE_FOR not in one.instance.tags)
-    wanted |= {tags[REPLACES] for tags in successors if REPLACES in tags} - names
-    later = set(_later_substitutes(members, wanted))
-    substitutes = [
-        one.name
-        for one in members
-        if one.instance.tags.get(REPLACES) in names
-        or one.instance.tags.get(SUBSTITUTE_FOR) in wanted
-        or one.name in later
-    ]
-    if not 0 < len(members) - pool.count <= len(substitutes):
+    surplus = len(members) - pool.count
+    doubles = find_doubles(context, members) if surplus > 0 else {}
+    if not 0 < surplus <= len(doubles):
         return
-    words = f"the surplus VM is {substitutes[0]}, a substitute; to delete this one instead, name it in scaleIn.remove"
+    first, stays = next(iter(doubles.items()))
+    words = f"the surplus VM is {first}, whose place {stays} has; to delete this one instead, name it in scaleIn.remove"
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)
     named = {name.lower() for name in context.fleet.scale_in.remove}
-    for one in members:
-        is_free = one.name in substitutes and not is_off_on_purpose(context, one)
-        if not is_free and one.name.lower() not in named:
-            yield one.name, blocker
-
-
-def _later_substitutes(members: Sequence[Member], wanted: Collection[str]) -> Iterator[str]:
-    """Yield the substitutes for a VM that has an earlier one, which stays."""
-    covered: set[str] = set()
-    for one in sorted(members, key=lambda one: one.name):
-        original = one.instance.tags.get(SUBSTITUTE_FOR)
-        if original in covered:
-            yield one.name
-        elif original and one.name in wanted:
-            covered.add(original)
+    for member in members:
+        is_given_up = member.instance.zone in context.fleet.placement.excluded
+        is_double = member.name in doubles and not is_off_on_purpose(context, member)
+        if not (is_double or is_given_up or member.name.lower() in named):
+            yield member.name, blocker

@@ -8,7 +8,10 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.model import tags
+from controller.core.model.prices import Prices
 from controller.core.model.steps import Victim
+from providers.operations import TagChange
 from providers.simulated.world.scenario import ZoneOutage
 from tests.features.cost.priced import LARGE, PRICES, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
@@ -100,7 +103,7 @@ def test_work_that_has_begun(edit: dict[str, Any], replicas: int) -> None:
 
 
 def test_guard() -> None:
-    """Below the replicas, the guard accepts a scale-in to the VMs that the limit has allowed, and no further."""
+    """Below the replicas, the guard accepts a scale-in to the VMs that the limit has allowed, no further, and of no other VM."""
     web = ShortFleet(repair=GROW)
     lost = web.with_substitute(6)
     web.until(lambda: web.sent("delete"), 15)
@@ -108,6 +111,9 @@ def test_guard() -> None:
     other = replace(step, victims=(*step.victims, Victim(min(web.original - {lost}), "")))
     found = guard.check(web.fleet, seen, replace(web.plan, steps=(other,)), seen.observed_at)
     assert "the fleet would be left with 2 VMs; the spec wants 6" in found
+    unpaired = replace(step, victims=other.victims[-1:])
+    found = guard.check(web.fleet, seen, replace(web.plan, steps=(unpaired,)), seen.observed_at)
+    assert any("although no other VM has its place" in words for words in found)
 
 
 @pytest.mark.parametrize("replicas", [3, 6])
@@ -164,3 +170,28 @@ def test_prices_are_missing(most: int) -> None:
     web.services = replace(web.services, prices=PRICES)
     web.run(2)
     assert (web.names("create"), len(web.vms)) == ([vm(4)], most)
+
+
+@pytest.mark.parametrize("prices", [PRICES, None])
+def test_two_successors(prices: Prices | None) -> None:
+    """Of two successors of one VM only the later one may be deleted for the limit, and none while a price is missing."""
+    web = PricedFleet(4, replicas=4)
+    for name in (vm(2), vm(3)):
+        web.by_hand(name, TagChange({tags.REPLACES: vm(99)}))
+    web.write_tags(web.tags | {tags.COST: web.tags[tags.COST].replace("4", "3", 1)})
+    web.edit(replicas=6, limits={"maxHourlyCost": 3})
+    web.missing = 3
+    web.services = replace(web.services, prices=prices)
+    web.run(5)
+    assert web.names("delete") == [vm(3)] * bool(prices)
+
+
+def test_held_vm_in_a_zone_that_is_given_up() -> None:
+    """No other VM is deleted for the limit in place of a held one whose zone is excluded."""
+    web = ShortFleet(repair=GROW)
+    lost = web.with_substitute(6)
+    web.skip(10)
+    web.hold(lost)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    web.run(15)
+    assert web.names("delete") == []
