@@ -176,7 +176,7 @@ def reason_of(context: PlanningContext, failed_member: Member) -> Reason:
 
 def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
     """Whether the spec wants no VM in the pool of a failed VM, so that its deletion is a scale-in."""
-    is_empty = context.pools[failed_member.name].count == 0
+    is_empty = context.pools[failed_member.name].wanted.desired == 0
     may_delete = context.blockers.may_delete(failed_member.name)
     return is_empty and may_delete and _is_inferred(context, failed_member)
 

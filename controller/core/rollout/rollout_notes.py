@@ -218,7 +218,8 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         len(members.outdated(context, pool, progress)),
         len(context.fleet.update.steps) + 1,
     )
-    is_rollback, is_empty = progress.state is State.ROLLED_BACK, not (pool.count or outdated)
+    is_rollback = progress.state is State.ROLLED_BACK
+    is_empty = not (pool.wanted.desired or outdated)
     state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
     shown = WAITING if progress.waits and not is_empty else word(state)
     cause = "Failed" if is_rollback and not progress.is_undone else ""

@@ -168,7 +168,7 @@ def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, P
     is_rolling = any(
         one.state is State.ROLLING and not one.has_failed
         for pool in context.fleet.pools
-        if pool.count or is_switched_off(context, pool)
+        if pool.wanted.desired or is_switched_off(context, pool)
         if pool.name not in turn.waiting and (one := progress.get(pool.name))
     )
     status = Status.ROLLING if is_rolling else Status.DONE
