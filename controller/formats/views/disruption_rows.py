@@ -11,6 +11,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
+from controller.core.protection.locks import scale_set_deletion_lock
 from controller.core.rollout import rollout_notes
 from controller.spec.values import Action
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.disruptions import Disruption
     from controller.core.model.steps import Plan
+    from controller.formats.views.observed_fleet import ObservedFleet
     from controller.spec.values import Fleet
 
 _VERBS = {
@@ -136,11 +138,13 @@ def hook_sentences(fleet: Fleet | None, plan: Plan) -> Iterator[str]:
         yield f"hook {hook} is called in later passes {what}"
 
 
-def substitute_sentences(fleet: Fleet | None, plan: Plan) -> Iterator[str]:
+def substitute_sentences(seen: ObservedFleet | None, plan: Plan) -> Iterator[str]:
     """Name the VMs that serve during operations and maintenance, which the forecast leaves out."""
     planned = {Reason.OPERATION, Reason.MAINTENANCE}
     has_work = any(one.reason in planned for one in changed_in_place(plan))
-    if fleet and has_work and restarts_with_substitute(fleet):
+    if not (seen and has_work and restarts_with_substitute(seen.fleet)):
+        return
+    if scale_set_deletion_lock(seen.fleet.ref, seen.observed.locks or ()) is None:
         yield "additional VMs within maxSurge serve meanwhile and are deleted afterwards; the summary may not count them"
 
 

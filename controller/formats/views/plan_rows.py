@@ -126,7 +126,7 @@ class PlanView:
         return [
             *(shorter.get(note, note) for note in notes_of(plan) if note not in shown),
             *change_sentences(plan),
-            *substitute_sentences(seen.fleet if seen else None, plan),
+            *substitute_sentences(seen, plan),
             *hook_sentences(seen.fleet if seen else None, plan),
         ]
 

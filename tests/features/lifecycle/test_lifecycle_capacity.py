@@ -10,6 +10,8 @@ import pytest
 
 from controller.core.model import tags
 from controller.engine.reconciler import reconcile_once
+from controller.formats.views.disruption_rows import substitute_sentences
+from controller.formats.views.observed_fleet import ObservedFleet
 from providers.base import LockLevel, SubnetFacts
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import CapacityLimit, NotOffered
@@ -266,3 +268,15 @@ def test_start_without_capacity() -> None:
     web.scenario(capacity=())
     web.run(20)
     assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_plan_announces_helpers(*, is_locked: bool) -> None:
+    """The plan announces additional VMs for a restart, except under a lock that would keep them."""
+    web = RunningFleet()
+    if is_locked:
+        web.region.add_lock(LockLevel.CAN_NOT_DELETE, web.fleet.ref.resource_group_id)
+    web.edit(operations=RESTART)
+    report = web.one_pass()
+    seen = ObservedFleet(web.fleet, web.preview().observed)
+    assert bool(list(substitute_sentences(seen, report.plan))) is not is_locked
