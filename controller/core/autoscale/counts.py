@@ -107,6 +107,11 @@ def read_counts(fleet: Fleet, observed: Observed) -> dict[str, PoolCount]:
     return dict(known[1])
 
 
+def has_open_edit(fleet: Fleet, observed: Observed) -> bool:
+    """Whether the count of a pool does not follow an edit of its ``autoscale`` yet."""
+    return any(entry.open_edit for entry in read_counts(fleet, observed).values())
+
+
 def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     members, now = _active(fleet, observed), observed.observed_at
     stored = _entries(fleet, observed, members, text)

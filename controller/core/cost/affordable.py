@@ -48,10 +48,9 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     counts = _counts(context, growth, single)
     pools = {pool.name: pool.limited_to(counts[pool.name]) for pool in fleet.pools}
     refused = (why for name, why in growth.refusals.items() for _ in range(pools[name].over_limit))
-    kept = dict(growth.undecided)
     # A replacement ends whatever the limits say.
-    for name in (name for name in growth.undecided if doubles[name] in context.disruption_records):
-        del kept[name]
+    records = context.disruption_records
+    kept = {name: why for name, why in growth.undecided.items() if doubles[name] not in records}
     return replace(
         context.with_pools(pools),
         over_limit=tuple(refused),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale import counts
+from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.model.tags import APPROVED
@@ -48,7 +48,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
         context.size + old_vms(context),
         used,
         now,
-        cause=Cause.AUTOSCALE if _has_open_edit(context) else Cause.REQUESTED,
+        cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=0 if fleet.absent else len(context.by_phase.outside),
         in_large_removal=large_removal.must_wait(fleet, context.observed, removed, used, now),
@@ -64,12 +64,8 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
     """Whether a plan acts on an edit without deleting a VM: it lets the count fall, or switches old VMs off."""
     is_migrating = plan.migration is not None and plan.migration.is_moving
-    return requested_removal(context) > 0 and (is_migrating or _has_open_edit(context))
-
-
-def _has_open_edit(context: PlanningContext) -> bool:
-    entries = counts.read_counts(context.fleet, context.observed)
-    return any(entry.open_edit for entry in entries.values())
+    is_lower_count = has_open_edit(context.fleet, context.observed)
+    return requested_removal(context) > 0 and (is_migrating or is_lower_count)
 
 
 def read_used(context: PlanningContext) -> UsedApprovals:

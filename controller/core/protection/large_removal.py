@@ -13,10 +13,10 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import read_counts, with_counts
+from controller.core.autoscale.counts import has_open_edit, read_counts, with_counts
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.migration.share import old_vms_in_place
-from controller.core.model.availability import FAILED_OR_EVICTED, Phase, classify
+from controller.core.model.availability import LEAVING, classify
 from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.observed import Removal
 from controller.core.model.pools import assign_pools
@@ -42,7 +42,6 @@ _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
 _OF_NUMBERS = (approval_tokens.Cause.REQUESTED, approval_tokens.Cause.AUTOSCALE)
-_NOT_ACTIVE = frozenset({Phase.DELETING, *FAILED_OR_EVICTED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,12 +84,10 @@ def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
         return bool(_vms(fleet, observed))
     is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
     is_waiting = plan.approval is not None and not plan.approval.removes_pool
-    # These two go ahead without a deletion in the plan.
-    is_lower_count = any(entry.open_edit for entry in read_counts(fleet, observed).values())
-    is_migration = bool(plan.migration) and _count(fleet, observed, observed.observed_at) > _left(
-        fleet
-    )
-    return is_scale_in or is_waiting or is_lower_count or is_migration
+    # A migration and an edit of autoscale go ahead without a deletion in the plan.
+    now = observed.observed_at
+    is_migration = bool(plan.migration) and _count(fleet, observed, now) > _left(fleet)
+    return is_scale_in or is_waiting or is_migration or has_open_edit(fleet, observed)
 
 
 def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: datetime) -> Removal:
@@ -214,7 +211,7 @@ def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
     return [
         one
         for one in _vms(fleet, observed)
-        if one.name in warm or classify(one.instance, now) not in _NOT_ACTIVE
+        if one.name in warm or classify(one.instance, now) not in LEAVING
     ]
 
 
@@ -228,7 +225,7 @@ def _count_replaced(observed: Observed, now: datetime) -> int:
     }
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
     return sum(
-        one.name in replaced and classify(one.instance, now) not in _NOT_ACTIVE
+        one.name in replaced and classify(one.instance, now) not in LEAVING
         for one in observed.owned
     )
 
