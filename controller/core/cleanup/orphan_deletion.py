@@ -2,8 +2,7 @@
 
 A resource that Azure should have deleted with its VM is first marked with the tag ``evenkeel-left-over-since``, which holds the
 time and the VM. It is deleted 30 minutes later if it is still unused. The tag is the only lasting record: without it the resource
-is kept. A hold or a lock keeps it, too, and one that is seen in use loses the tag.
- What may have been detached on purpose is only reported.
+is kept. A hold or a lock keeps it, too, and one that is seen in use loses the tag. What may have been detached on purpose is only reported.
 """
 
 from __future__ import annotations

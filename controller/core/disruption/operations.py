@@ -23,7 +23,6 @@ from controller.core.lifecycle import tag_copies
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.steps import Operate
 from controller.core.model.tags import NEEDS
 from controller.core.protection import disruption_blockers
 from controller.spec.values import Action
@@ -181,10 +180,8 @@ def _unrecorded(context: PlanningContext, key: str) -> Reach:
 
 def _remaining(context: PlanningContext, operation: FleetOperation) -> Sequence[Member]:
     """Return all VMs that still need an operation, whatever their role or power state, by serial number."""
-    key, is_maintenance = (
-        key_of_operation(operation),
-        operation.action is Action.PERFORM_MAINTENANCE,
-    )
+    key = key_of_operation(operation)
+    is_maintenance = operation.action is Action.PERFORM_MAINTENANCE
 
     def find(facts: PlanningContext) -> Sequence[Member]:
         reach = _reach(facts)[key]
@@ -218,11 +215,7 @@ def _next_operations(context: PlanningContext) -> Sequence[tuple[Member, FleetOp
 
 def _requested(context: PlanningContext, draft: PlanDraft, operation: FleetOperation) -> set[int]:
     """Return the serial numbers of the VMs for which the plan requests an operation."""
-    names = {
-        step.instance
-        for step in draft.steps
-        if type(step) is Operate and step.reason is Reason.OPERATION
-    }
+    names = tag_copies.operated_vms(draft)
     return {
         _serial(member)
         for member, its in _next_operations(context)

@@ -75,12 +75,11 @@ def advance(context: PlanningContext, draft: PlanDraft) -> None:
         else:
             kept.append(entry)
             # A time that this plan shortens counts only when the scale set shows it.
-            if (
-                member.name in inside
-                and entry == stored[entry.key]
-                and _is_due(context, draft, entry, member)
-            ):
+            is_in_force = member.name in inside and entry == stored[entry.key]
+            if is_in_force and entry.until <= context.now:
                 due.append(member)
+            elif is_in_force:
+                draft.notes.append(_note(entry, member))
     Gate.for_clean_up(context, draft).admit_and_delete(
         (Proposal(vm, Kind.CLEAN_UP, Reason.QUARANTINE, "its quarantine has ended") for vm in due),
         optional=True,
@@ -114,10 +113,7 @@ def _after_drain(
     return replace(entry, is_draining=False, until=until)
 
 
-def _is_due(context: PlanningContext, draft: PlanDraft, entry: Entry, member: Member) -> bool:
-    if entry.until > context.now:
-        why = " because it has failed" * entry.has_failed
-        end = f"{entry.until.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
-        draft.notes.append(f"{member.name} is in quarantine{why}, and is deleted at {end}")
-        return False
-    return True
+def _note(entry: Entry, member: Member) -> str:
+    why = " because it has failed" * entry.has_failed
+    end = f"{entry.until.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
+    return f"{member.name} is in quarantine{why}, and is deleted at {end}"

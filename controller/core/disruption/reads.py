@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
 from controller.core.disruption.quarantine_record import lost_requests
+from controller.core.lifecycle import tag_copies
 from controller.core.model import roles
 from controller.core.model.serials import member_name
+from controller.core.model.tags import ROLE
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout import versions
 from controller.core.rollout.member_tags import differing_tags
@@ -54,10 +56,18 @@ def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str
     tagged = [
         one.name for one in observed.owned if one.name in recent and differing_tags(fleet, one)
     ]
-    # An old role in the list would be taken for the truth as soon as the scale set no longer contradicts it.
-    copied = [member.name for member, _ in roles.outdated_tags(observed)]
-    copied += (member_name(fleet.vm_prefix, serial) for serial in roles.ended_serials(observed))
+    copied = _with_doubtful_role(fleet, observed)
     return (*changing, *unlisted, *tagged, *copied, *warm_pool.names_to_read(fleet, observed))
+
+
+def _with_doubtful_role(fleet: Fleet, observed: Observed) -> list[str]:
+    """An old role in the list would be taken for the truth as soon as the scale set no longer contradicts it."""
+    outdated = [member for member, _ in roles.outdated_tags(observed)]
+    stale = [member.name for member in outdated if ROLE in member.instance.tags]
+    # Reading these only saves a second write, and their tags may never be writable.
+    untagged = [member.name for member in outdated if ROLE not in member.instance.tags]
+    ended = (member_name(fleet.vm_prefix, serial) for serial in roles.ended_serials(observed))
+    return [*stale, *untagged[: tag_copies.MAX_PER_PASS], *ended]
 
 
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:

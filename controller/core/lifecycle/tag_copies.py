@@ -45,11 +45,7 @@ def update(
     members = {member.name: member for member in context.observed.managed}
     deletes = (step for step in draft.steps if isinstance(step, Delete))
     deleted = {victim.instance for step in deletes for victim in step.victims}
-    operated = {
-        step.instance
-        for step in draft.steps
-        if isinstance(step, Operate) and step.reason is Reason.OPERATION
-    }
+    operated = operated_vms(draft)
     # An operation is requested only after its VM has lost the tag that asks for it. Any other copy can wait, and could fail.
     steps = [
         _step(name, {NEEDS: tags[NEEDS]})
@@ -70,6 +66,12 @@ def update(
         f"only the tags of the scale set record the role or the pending operations of {some(names)}: {why}"
         for why, names in unwritable.items()
     )
+
+
+def operated_vms(draft: PlanDraft) -> set[str]:
+    """Return the VMs for which the plan requests an entry of ``spec.operations``."""
+    requests = (step for step in draft.steps if isinstance(step, Operate))
+    return {step.instance for step in requests if step.reason is Reason.OPERATION}
 
 
 def obstacle(

@@ -56,11 +56,9 @@ class WarmPoolDraft:
     def of_pool(self, pool: Pool) -> list[Member]:
         """Return the listed VMs of a pool that no scale-out has taken, the oldest first."""
         found = (one for _, one in sorted(self.members.items()) if one.name not in self.joining)
-        return [one for one in found if (own := self.pool_of(one)) and own.name == pool.name]
-
-    def pool_of(self, member: Member) -> Pool | None:
-        """Return the pool of a listed VM; None if the spec no longer has it."""
-        return self.context.pool_of(member)
+        return [
+            one for one in found if (own := self.context.pool_of(one)) and own.name == pool.name
+        ]
 
     @property
     def room(self) -> int:

@@ -52,9 +52,7 @@ def _kept(warm_draft: WarmPoolDraft) -> Iterator[str]:
         is_leaving = one.name in warm_draft.joining or is_named(context.fleet, one)
         if warm_draft.entries[serial].is_kept and not is_leaving:
             why = (
-                fitness.defect(context, warm_draft.pool_of(one), one)
-                if is_deallocated(one)
-                else None
+                fitness.defect(context, context.pool_of(one), one) if is_deallocated(one) else None
             )
             groups.setdefault(why, []).append(one.name)
     for why, names in groups.items():

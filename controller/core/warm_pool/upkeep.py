@@ -39,7 +39,7 @@ def keep_up(warm_draft: WarmPoolDraft) -> list[Member]:
     for member in [
         one for one in warm_draft.members.values() if one.name not in warm_draft.joining
     ]:
-        pool, stage = warm_draft.pool_of(member), warm_draft.entry(member).stage
+        pool, stage = warm_draft.context.pool_of(member), warm_draft.entry(member).stage
         if is_deallocated(member) and stage is not WarmStage.NEW:
             warm_draft.set_stage(member, WarmStage.WARM)
             victims += [(member, unwanted[member.name])] if member.name in unwanted else []
@@ -62,7 +62,7 @@ def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     found = {
         one.name: "it did not start in time"
         if starting.is_late(warm_draft, one)
-        else fitness.defect(context, warm_draft.pool_of(one), one)
+        else fitness.defect(context, context.pool_of(one), one)
         for one in warm_draft.members.values()
     }
     for pool in context.fleet.pools:
@@ -80,7 +80,8 @@ def _keeps_disks(warm_draft: WarmPoolDraft, member: Member) -> bool:
 
 
 def _is_still_needed(warm_draft: WarmPoolDraft, member: Member) -> bool:
-    context, pool = warm_draft.context, warm_draft.pool_of(member)
+    context = warm_draft.context
+    pool = context.pool_of(member)
     # Its pool may have been removed by mistake, so it stays as long as the members.
     is_of_removed_pool = any(vm.pool == member.pool for vm in context.by_phase.outside)
     cannot_be_replaced = suspension.block(context.fleet, Process.CREATE, context.now)
@@ -105,7 +106,7 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
         and not starting.is_late(warm_draft, member)
     ):
         return
-    pool = warm_draft.pool_of(member)
+    pool = context.pool_of(member)
     is_wanted = (
         entry.stage is WarmStage.DEALLOCATING and pool and (entry.is_kept or fitness.wanted(pool))
     )

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.disruption import reads
+from controller.core.lifecycle.tag_copies import MAX_PER_PASS
 from controller.core.model import tag_values, tags
 from providers.base import LockLevel, PowerOperation, TagChange
 from providers.errors import Forbidden, ProviderError, Throttled
@@ -385,3 +387,12 @@ def test_rollout_with_few_free_tags(free: int) -> None:
     web.edit(NEW)
     web.converge()
     assert web.images == {NEW: 3}
+
+
+def test_untagged_vms_cost_few_reads() -> None:
+    """However many kept VMs lack the tag with their role, a pass reads only as many by name as it can tag."""
+    web = partly_off(25, 1)
+    for name in web.deallocated:
+        web.by_hand(name, TagChange({tags.ROLE: None}))
+    seen = web.preview()
+    assert len(reads.names_to_read(web.fleet, seen.observed, seen.memory)) == MAX_PER_PASS
