@@ -113,24 +113,11 @@ def built_from(pool: Pool, member: Member) -> Template | None:
 def as_owned_by(fleet: Fleet, observed: Observed) -> Observed:
     """Return the observation as far as the spec owns it, so that the extensions of others change no phase.
 
-    A failed extension that no template of the spec has is marked as foreign. Without a health extension in the spec, the
-    report of another one is left out.
+    A failed extension that the template of the VM's pool does not have is marked as foreign. Without a health extension in that
+    template, the report of another one is left out.
     """
-    templates = [pool.template for pool in fleet.pools]
-    own = {name.lower() for template in templates for name, _ in extensions_in(template)}
-    asks_for_health = any(map(has_health_extension, templates))
-
-    def marked(extension: Extension) -> Extension:
-        is_foreign = extension.state in _FAILED and extension.name.lower() not in own
-        return replace(extension, is_foreign=is_foreign)
-
-    def as_owned(member: Member) -> Member:
-        shown = tuple(map(marked, member.instance.extensions or ()))
-        health = member.instance.health if asks_for_health else Health.UNKNOWN
-        return replace(member, instance=replace(member.instance, extensions=shown, health=health))
-
     changed = {
-        member.name: as_owned(member)
+        member.name: _as_owned(fleet, member)
         for member in observed.members
         if member.instance.extensions and not member.is_normal
     }
@@ -138,6 +125,19 @@ def as_owned_by(fleet: Fleet, observed: Observed) -> Observed:
         return observed
     members = tuple(changed.get(member.name, member) for member in observed.members)
     return replace(observed, members=members)
+
+
+def _as_owned(fleet: Fleet, member: Member) -> Member:
+    # A VM whose tag names no pool of the spec may come to belong to any.
+    pools = [pool for pool in fleet.pools if pool.name == member.pool] or fleet.pools
+    own = {name.lower() for pool in pools for name, _ in extensions_in(pool.template)}
+    shown = tuple(
+        replace(found, is_foreign=found.state in _FAILED and found.name.lower() not in own)
+        for found in member.instance.extensions or ()
+    )
+    asks_for_health = any(has_health_extension(pool.template) for pool in pools)
+    health = member.instance.health if asks_for_health else Health.UNKNOWN
+    return replace(member, instance=replace(member.instance, extensions=shown, health=health))
 
 
 def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:

@@ -17,7 +17,16 @@ from controller.spec.values import Action
 from providers.base import Extension, Failure, Health, ProvisioningState
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
-from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import (
+    DISRUPTIVE,
+    NEW,
+    OLD,
+    RunningFleet,
+    pools,
+    quick,
+    template,
+    vm,
+)
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.worker_fleet import WorkerFleet
 
@@ -206,6 +215,24 @@ def test_foreign_health_report_is_ignored() -> None:
     web, reports = old_fleet(template=template(health=None), repair={})
     foreign = {"health": Health.UNHEALTHY, "extensions": (Extension("Probe"),)}
     reports.always = lambda found: replace(found, **foreign) if found.name == vm(1) else found
+    web.run(30)
+    assert (web.requests, web.last.converged) == ([], True)
+
+
+@pytest.mark.parametrize(
+    "foreign",
+    [
+        {"health": Health.UNHEALTHY, "extensions": (Extension("Probe"),)},
+        {"extensions": (Extension("HealthExtension", ProvisioningState.FAILED),)},
+    ],
+)
+def test_other_pool_owns_nothing(foreign: dict[str, Any]) -> None:
+    """The health extension of one pool does not make that of a neighbour count in another pool."""
+    spec = pools(a=3, b=3)
+    spec["pools"][1]["template"] = template(health=None)
+    web, reports = old_fleet(**spec, repair={"actions": ["Replace"]})
+    name = next(vm.name for vm in web.last.observed.owned if vm.pool == "b")
+    reports.always = lambda found: replace(found, **foreign) if found.name == name else found
     web.run(30)
     assert (web.requests, web.last.converged) == ([], True)
 
