@@ -55,7 +55,7 @@ def check(
 ) -> tuple[str, ...]:
     """Describe each safety rule that the plan breaks. Empty if the plan may be carried out.
 
-    ``memory`` has the answers of hooks. Without it, no hook has confirmed anything.
+    ``memory`` has the answers of hooks, and since when VMs are down. Without it, no hook has confirmed anything.
     """
     fleet = with_counts(as_it_exists(fleet, observed.scale_set), observed)
     proposal = Proposal(fleet, observed, plan, now, memory or Memory())

@@ -7,12 +7,15 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
+from controller.core.model import tag_values
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Reason
 from controller.core.model.roles import read_list
+from controller.core.model.serials import serial_of
 from controller.core.model.spot_notices import NoticeType
-from controller.spec.values import Action
-from providers.base import PowerState
+from controller.core.model.tags import DISRUPTIONS
+from controller.spec.values import Action, Process
+from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,6 +26,7 @@ if TYPE_CHECKING:
 
 _KEPT = re.compile(r"(?:^| )([0-9]+)d?k")
 _DRAINED = re.compile(r"@([0-9a-z]{5})")
+_DOWN_SINCE = re.compile(r"\?([0-9]+):([0-9a-z]{5})")
 _VOLUNTARY = frozenset(
     {
         Reason.ASKED,
@@ -59,10 +63,9 @@ def lost_jobs(proposal: Proposal) -> Iterator[str]:
     if not fleet.scale_in.idle_metric:
         return
     records = disruption.read_records(observed)
-    names = _removed(plan, Reason.SCALE_IN) | _disrupted(observed, plan)
-    if fleet.repair is not None:
-        # Repair may end the job of a VM that does not work, so a scale-in may, too.
-        names -= {vm.name for vm in observed.members if serves(vm.instance, now) is Answer.NO}
+    # Repair may end the job of a VM that hangs, so a scale-in may, too.
+    scaled_in = _removed(plan, Reason.SCALE_IN) - _due_for_repair(members)
+    names = scaled_in | _disrupted(observed, plan)
     quiet, series = timedelta(seconds=fleet.scale_in.quiet_seconds), observed.jobs
     for member in observed.members:
         if member.name not in names or member.instance.power_state is not PowerState.RUNNING:
@@ -76,6 +79,27 @@ def lost_jobs(proposal: Proposal) -> Iterator[str]:
         is_quiet = is_after_drain and value.at - value.idle_since >= quiet
         if not is_quiet or now - value.at > series.max_age:
             yield f"{member.name} would be removed or restarted, but has not been idle since its drain for long enough"
+
+
+def _due_for_repair(proposal: Proposal) -> set[str]:
+    """Return the VMs that have been unhealthy for the grace period of a repair that is not suspended."""
+    fleet, observed, now = proposal.fleet, proposal.observed, proposal.now
+    suspended = {suspension.process for suspension in fleet.suspensions if suspension.until > now}
+    if fleet.repair is None or Process.REPAIR in suspended:
+        return set()
+    long_ago = now - timedelta(minutes=fleet.repair.grace_minutes)
+    remembered = {name for name, _, since in proposal.memory.not_serving_since if since <= long_ago}
+    recorded = {
+        serial
+        for serial, minute in _DOWN_SINCE.findall(tag_values.read(observed, DISRUPTIONS))
+        if int(minute, 36) * 60 <= long_ago.timestamp()
+    }
+    return {
+        vm.name
+        for vm in observed.abnormal
+        if vm.instance.health is Health.UNHEALTHY
+        and (vm.name in remembered or str(serial_of(vm.name)) in recorded)
+    }
 
 
 def _disrupted(observed: Observed, plan: Plan) -> set[str]:

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from controller.core import guard
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
 from controller.spec.values import Action
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.worker_fleet import WorkerFleet
@@ -62,3 +67,20 @@ def test_other_vm_hangs_in_a_rollout() -> None:
     web.region.make_unhealthy(vm(6))
     web.until(lambda: web.sent("delete", "restart"), minutes=15)
     assert (web.names("delete", "restart"), name in web.vms) == ([vm(6)], True)
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_guard_keeps_the_job_until_repair_is_due(is_suspended: bool) -> None:
+    """The guard lets a scale-in end the job of an unhealthy VM only after the grace period, and not while repair is suspended."""
+    web, name = closed_for("scale-in")
+    if is_suspended:
+        until = "2099-01-01T00:00:00Z"
+        web.edit(suspend=[{"process": "repair", "until": until, "owner": "ana", "reason": "test"}])
+    web.region.make_unhealthy(name)
+    step = Delete(Reason.SCALE_IN, (Victim(name, ""),), inferred=False)
+    rejected = []
+    for minutes in (1, 4):
+        web.run(minutes)
+        seen, plan = web.last.observed, replace(web.plan, steps=(step,))
+        rejected.append(bool(guard.check(web.fleet, seen, plan, seen.observed_at, web.memory)))
+    assert rejected == [True, is_suspended]
