@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale import planning
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
-from controller.core.disruption import disruption_notes, marking, repair
+from controller.core.disruption import marking, repair
 from controller.core.lifecycle import naming, set_up_record
 from controller.core.model.availability import AVAILABLE, is_being_stopped
 from controller.core.model.disruptions import Stage
@@ -131,7 +131,6 @@ def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -
             for one in replaced
             if one.reason is Reason.ASKED and one.stage is Stage.PENDING
         ),
-        broken_successors=disruption_notes.find_broken_successors(context, draft),
         rolling=tuple(one.name for one in advance.all_outdated(context)),
         hook_calls=() if plan.is_managed_elsewhere else (*draft.hook_calls, *filter(None, gates)),
         outages=_outages(context),

@@ -17,7 +17,7 @@ from controller.core.status.spec_match import (
     INSTANCES_NEED_PERSON,
     will_change,
 )
-from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
+from controller.core.status.stalled import ROLLOUT_STUCK
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
 from controller.formats.views.phrases import counted
@@ -62,7 +62,6 @@ SYMBOLS = {
 
 _REMEDIES = {
     ROLLOUT_STUCK: "correct or undo the edit of the spec, or repair the VMs that do not serve; `evenkeel rollout resume` ends a pause",
-    REPLACEMENT_STUCK: "repair the new VM, or withdraw the request with `evenkeel replace --cancel`",
     DRAINED: "put the VMs back into service with `evenkeel drain --cancel`",
     AVAILABILITY_UNKNOWN: "check the VMs and the source that does not confirm them; Evenkeel repairs none of them",
     "ImageMissing": "edit the template, so that it names an image that works",

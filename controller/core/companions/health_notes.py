@@ -129,6 +129,5 @@ def _with_stuck_replacements(
     is_migrating = plan.migration is not None and plan.migration.state == "Forward"
     if not (names and (is_replacing or is_migrating)):
         return plan
-    successors = dict.fromkeys((*plan.broken_successors, *names) if is_replacing else ())
     blocked = (*plan.blocked, Blocked(Prevented.NOT_SERVING, causes[names[0]]))
-    return replace(plan, blocked=blocked, broken_successors=tuple(successors))
+    return replace(plan, blocked=blocked)

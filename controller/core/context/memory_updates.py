@@ -73,7 +73,7 @@ def _is_relevant(call: HookCall, records: Mapping[str, DisruptionRecord]) -> boo
 
 
 def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
-    """Remember the guards that a plan has found active, the young Spot VMs that it deletes, and since when VMs are unconfirmed."""
+    """Remember the guards and the lasting wait that a plan has found, the young Spot VMs that it deletes, and since when VMs are unconfirmed."""
     if memory.young_spot:
         deleted = (victim.instance for step in plan.deletes for victim in step.victims)
         memory = young_spot.after_deletions(memory, deleted)
@@ -81,6 +81,7 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
     return replace(
         memory,
         overshoot_frozen=plan.overshoot_frozen,
+        lasting_wait=plan.lasting_wait,
         unconfirmed_since=tuple(
             (name, found.since)
             for name, found in plan.not_available.items()

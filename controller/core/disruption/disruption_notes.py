@@ -10,11 +10,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
 from controller.core.disruption.disruption_records import without_traffic
-from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import counted, some, time_of_day
 from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
-from controller.core.model.tags import REPLACES
 from controller.core.model.topology import read_topology
 from controller.core.placement import spread
 from controller.core.protection.data_disks import data_disks_deleted_with
@@ -203,24 +201,3 @@ def skew_without(
 def with_successor(disruptions: Iterable[Disruption]) -> set[str]:
     """Return the VMs beside which another one was created, so that one of the two is deleted."""
     return {one.instance for one in disruptions if one.successor}
-
-
-def find_broken_successors(context: PlanningContext, draft: PlanDraft) -> tuple[str, ...]:
-    """Return new VMs that have not served for long, and that keep the VMs which they should replace."""
-    kept = {
-        one.instance
-        for one in draft.disruptions
-        if one.stage is Stage.MARKED and one.waits and one.reason is not Reason.DRIFTED
-    }
-    if not kept or draft.steps or context.by_phase.creating or context.by_phase.deleting:
-        return ()
-    handled = {one.instance for one in draft.disruptions if not one.needs_person}
-    long_ago = context.now - PROGRESS_DEADLINE
-    return tuple(
-        one.name
-        for one in context.by_phase.active
-        if one.instance.tags.get(REPLACES) in kept
-        and one.name not in handled
-        and context.health[one.name] is not Answer.YES
-        and (one.instance.created_at or long_ago) <= long_ago
-    )

@@ -2,7 +2,7 @@
 
 Each entry has the end of a period of five minutes, and how many VMs were marked in it. The entry with ``!`` is when a VM that
 rebalancing needed could not be created. Entries such as ``?41:hu2w1`` say since when a VM has not served; a process writes them in its
-first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails. Entries such as
+first pass, so that single passes, as from cron, can measure a grace period, and while a zone fails or a wait lasts. Entries such as
 ``~41:hu2w1`` do the same for a VM whose availability is unknown. Entries such as ``^2:hu2w1`` say
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.

@@ -35,15 +35,18 @@ if TYPE_CHECKING:
 
 PROVEN_AFTER = timedelta(hours=6)
 """A successor that was good for this long has helped, whatever happens to it later. No VM expires so soon."""
+_HOPELESS_DEADLINES = 3
+"""A successor that is only slow does help, and a failure is never taken back. So it gets this many progress deadlines."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Work:
-    """The replacements of one pool for one reason. ``needed`` names the VMs that need one now."""
+    """The replacements of one pool for one reason. ``needed`` names the VMs that need one now, ``given_up`` for any reason."""
 
     pool: Pool
     reason: Reason
     needed: frozenset[str]
+    given_up: frozenset[str]
 
 
 def with_waits(context: PlanningContext, candidates: Sequence[Candidate]) -> Sequence[Candidate]:
@@ -155,9 +158,11 @@ def _judged(context: PlanningContext, candidates: Sequence[Candidate]) -> dict[s
             ]
             if own or context.now < streak.continues_at + PROVEN_AFTER:
                 needed = frozenset(candidate.member.name for candidate in filter(_is_counted, own))
-                found[key] = _with_failures(
-                    context, streak, _Work(_pool_named(context, pool), reason, needed)
+                given_up = frozenset(
+                    candidate.member.name for candidate in filter(_is_counted, candidates)
                 )
+                work = _Work(_pool_named(context, pool), reason, needed, given_up)
+                found[key] = _with_failures(context, streak, work)
     return found
 
 
@@ -210,8 +215,12 @@ def _has_failed(context: PlanningContext, member: Member, work: _Work) -> bool:
         return not failures.lacked_capacity(member)
     if _is_good(context, member) or phase in {Phase.CREATING, Phase.EVICTED}:
         return False
-    is_late = since < created + failures.progress_deadline(context.fleet) <= context.now
-    return is_late and not _has_other_cause(context, member, work)
+    deadline = failures.progress_deadline(context.fleet)
+    is_late = since < created + deadline <= context.now
+    is_hopeless = (
+        member.name in work.given_up or created + _HOPELESS_DEADLINES * deadline <= context.now
+    )
+    return is_late and is_hopeless and not _has_other_cause(context, member, work)
 
 
 def _has_other_cause(context: PlanningContext, member: Member, work: _Work) -> bool:

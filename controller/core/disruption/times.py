@@ -85,7 +85,8 @@ def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
     """Record since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     needs_times = bool(context.fleet.repair or context.disruption_records or is_rolling)
-    records_all = needs_times and context.memory.is_first_pass
+    # With these times, commands beside a daemon find its lasting wait, too.
+    records_all = needs_times and (context.memory.is_first_pass or context.memory.lasting_wait)
     keeps_stored = needs_times and bool(before.not_serving or before.unhealthy)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
     failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()

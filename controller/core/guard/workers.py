@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 _KEPT = re.compile(r"(?:^| )([0-9]+)d?k")
 _DRAINED = re.compile(r"@([0-9a-z]{5})")
-_DOWN_SINCE = re.compile(r"\?([0-9]+):([0-9a-z]{5})")
+_DOWN_SINCE = re.compile(r"[?%]([0-9]+):([0-9a-z]{5})")
 _VOLUNTARY = frozenset(
     {
         Reason.ASKED,

@@ -234,6 +234,7 @@ class Memory:
         health_reports: The health of VMs for which the list shows none, and when it was read by name.
         is_first_pass: Whether the latest observation is the first of this process; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
+        lasting_wait: That of the last plan.
         hook_answers: The latest answers of hooks.
         cleaned_up: VMs whose ``Gone`` hooks are done, while the scale set still records them.
         failed_requests: Operations and changes of backend pools that were not made.
@@ -284,6 +285,7 @@ class Memory:
     cleaned_up: frozenset[str] = frozenset()
     young_spot: tuple[YoungSpotVm, ...] = ()
     proven_surges: tuple[tuple[str, int, datetime], ...] = ()
+    lasting_wait: Blocked | None = None
 
 
 @dataclass(frozen=True, slots=True)

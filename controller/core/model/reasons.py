@@ -126,6 +126,7 @@ class Prevented(StrEnum):
     REPAIR_FAILED = "RepairFailed"
     NO_PROGRESS = "NoProgress"
     DEADLOCK = "Deadlock"
+    REPLACEMENT_STUCK = "ReplacementStuck"
     DATA_DISKS = "DataDisks"
     NO_CONSENT = "NoConsent"
     OLD_SET = "OldSet"

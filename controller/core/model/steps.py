@@ -345,7 +345,6 @@ class Plan:
         hook_calls: The hooks to call before the plan is made again.
         records: New values of other tags of the scale set, by name. An empty one removes the tag.
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
-        broken_successors: VMs that have not served for long, so that those which they should replace are kept.
         lasting_wait: What all work waits for, if that will not end by itself.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
@@ -389,7 +388,6 @@ class Plan:
     replacing: tuple[str, ...] = ()
     waiting: tuple[Blocked, ...] = ()
     to_replace: tuple[str, ...] = ()
-    broken_successors: tuple[str, ...] = ()
     rollout: str | None = None
     rolling: tuple[str, ...] = ()
     rollouts: tuple[PoolRollout, ...] = ()

@@ -15,7 +15,8 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
-from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.steps import Create
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.rollout_notes import WAITING
@@ -39,16 +40,34 @@ _WITHIN_FLEET = _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     """Return the wait that keeps a fleet from its spec, with what is missing; None while it may end by itself."""
     waits = list(_waits(plan))
-    if not waits or _is_in_progress(plan) or _is_explained(plan):
+    if not waits or _is_explained(plan):
         return None
+    if _is_in_progress(plan):
+        return context.memory.lasting_wait if _only_tries_again(context, plan) else None
     missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
     if any(end > context.now for end in _ends(context, plan, missing)):
         return None
+    return _with_cause(context, plan, waits, missing)
+
+
+def _with_cause(
+    context: PlanningContext, plan: Plan, waits: Sequence[Blocked], missing: Sequence[Member]
+) -> Blocked:
+    """Return the wait that is nearest to the cause."""
+    if late := _missing_successors(plan, missing):
+        verb = "does" if len(late) == 1 else "do"
+        words = f"a replacement cannot be completed: {some(late)} {verb} not serve"
+        return Blocked(Prevented.REPLACEMENT_STUCK, words)
     if promise := next((wait for wait in waits if wait.reason in _FOR_PROMISES), None):
         return replace(promise, detail=_with_name(promise))
     for_vms = next((wait for wait in waits if wait.reason in _FOR_VMS), None)
     causes = list(_causes(context, plan, missing))
-    if for_vms and causes and not _waits_for_work(plan, missing):
+    is_circle = (
+        _waits_for_work(plan, missing)
+        if causes
+        else any(wait.reason in _FOR_WORK for wait in waits)
+    )
+    if for_vms and not is_circle:
         return replace(for_vms, detail="; ".join((_with_name(for_vms), *causes)))
     first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
     words = "; ".join((*map(_with_name, first_of_each), *causes))
@@ -72,6 +91,24 @@ def _is_in_progress(plan: Plan) -> bool:
     return bool(is_moving(plan) or in_flight or awaits_gate or is_unsettled)
 
 
+def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
+    """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
+    if not (
+        context.memory.lasting_wait and (context.memory.unavailable or context.memory.half_open)
+    ):
+        return False
+    recently = context.now - PROGRESS_DEADLINE
+    has_new_vm = any(
+        (member.instance.created_at or recently) > recently and member.name not in plan.creating
+        for member in context.by_phase.active
+    )
+    only_creates = all(
+        isinstance(step, Create) or step.reason is Reason.FAILED_CREATE for step in plan.steps
+    )
+    in_flight = any(work.is_in_flight for work in plan.disruptions)
+    return only_creates and not (has_new_vm or in_flight)
+
+
 def _is_explained(plan: Plan) -> bool:
     """Whether the work has stopped for a reason that is reported already, such as a pause or a drain that is stuck."""
     needs_person = any(work.needs_person and work.is_outstanding for work in plan.disruptions)
@@ -88,17 +125,32 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PROMISES}
     ends = (*plan.continues_at, *(blocked.until for blocked in plan.obstacles))
     yield from (end for end in ends if end and end not in retries)
-    yield from (
-        streak.changed_at + PROGRESS_DEADLINE for streak in read_pace(context.observed).streaks
-    )
+    if not _only_tries_again(context, plan):
+        # Work that has just begun gets time.
+        streaks = read_pace(context.observed).streaks
+        yield from (streak.changed_at + PROGRESS_DEADLINE for streak in streaks)
+    successors = _missing_successors(plan, missing)
     for member in missing:
         found = context.availability[member.name]
         if is_off_on_purpose(context, member):
             continue
-        if found.since or found.is_starting or is_busy(member.instance):
+        # The age of a successor tells enough, also to a command that sees it for the first time.
+        may_recover = found.since is not None and member.name not in successors
+        if may_recover or found.is_starting or is_busy(member.instance):
             yield context.since(member) + PROGRESS_DEADLINE
         if not found.is_available and member.instance.created_at:
             yield member.instance.created_at + progress_deadline(context.fleet)
+
+
+def _missing_successors(plan: Plan, missing: Sequence[Member]) -> list[str]:
+    """Return the successors that do not serve, and for which no work is planned. A rollout reports its own."""
+    handled = {work.instance for work in plan.disruptions if not work.needs_person}
+    awaited = {
+        work.successor
+        for work in plan.disruptions
+        if work.stage is Stage.MARKED and work.waits and work.reason is not Reason.DRIFTED
+    }
+    return [member.name for member in missing if member.name in awaited - handled]
 
 
 def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:

@@ -313,12 +313,10 @@ def will_change(plan: Plan) -> bool:
     rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
     if is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
         return True
-    if not (
-        rollouts or plan.broken_successors or any(one.needs_person for one in plan.disruptions)
-    ):
+    if not (rollouts or any(one.needs_person for one in plan.disruptions)):
         return True
     # A paused rollout completes the replacements that have begun. One that is stuck does not.
-    is_stuck = bool(plan.broken_successors) or any(one.stuck for one in rollouts)
+    is_stuck = any(one.stuck for one in rollouts)
     return any(
         _is_automatic(one)
         and not (

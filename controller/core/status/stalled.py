@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
-from controller.core.model.phrases import some
 from controller.core.model.reasons import Prevented
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import rollout_notes
@@ -16,6 +15,7 @@ from controller.core.status.spec_match import (
     is_changing,
     will_change,
 )
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -32,7 +32,6 @@ _PASSING = frozenset(
         Prevented.MAX_DELETE,
         Prevented.NOT_ADMITTED,
         Prevented.BUSY,
-        Prevented.PROMISE,
     }
 )
 """Obstacles that may end without a person, at an unknown time. ``lasting_waits`` finds those that do not."""
@@ -43,7 +42,7 @@ ROLLOUT_STUCK = "RolloutStuck"
 _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
-REPLACEMENT_STUCK = "ReplacementStuck"
+REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
 """A new VM has not served for long, so the VM that it should replace is kept."""
 
 
@@ -65,8 +64,13 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     """Yield each reason with its message. A cause comes before what follows from it."""
     if plan.approval is not None and plan.awaits_approval:
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
+    # A VM that is drained for its replacement will leave its quota to a successor.
+    frees_quota = any(
+        work.is_in_flight and work.action is Action.REPLACE for work in plan.disruptions
+    )
+    passing = _PASSING | {Prevented.QUOTA} if frees_quota else _PASSING
     for blocked in () if plan.steps else plan.obstacles:
-        if blocked.until is None and blocked.reason not in _PASSING:
+        if blocked.until is None and blocked.reason not in passing:
             yield blocked.reason.value, _with_subject(blocked)
     stalling = [
         (found.reason, found.message)
@@ -76,12 +80,6 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     yield from (stall for stall in stalling if stall[0] == Prevented.NO_PROGRESS)
     yield from _stuck_rollouts(plan)
     yield from stalling
-    if broken := plan.broken_successors:
-        verb = "does" if len(broken) == 1 else "do"
-        yield (
-            REPLACEMENT_STUCK,
-            f"a replacement cannot be completed: {some(broken)} {verb} not serve",
-        )
     stopped = [
         found
         for found in mismatches

@@ -67,6 +67,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.REPAIR_FAILED: "repair the VM yourself, or replace it with `evenkeel replace`",
     Prevented.NO_PROGRESS: "find out why the new VMs fail, and edit the spec; or wait",
     Prevented.DEADLOCK: "raise `maxSurge` or `maxUnavailable`, or replace a VM that the message names",
+    Prevented.REPLACEMENT_STUCK: "repair the new VM, or withdraw the request with `evenkeel replace --cancel`",
     Prevented.NOT_ADMITTED: "wait for the `admit` hook; if it keeps refusing, see its message",
     Prevented.BUSY: "wait until a VM is idle, or name one in `scaleIn.remove`",
     Prevented.IDLE_UNKNOWN: "run the daemon, and make the metric of `idleFirst` report the VM",

@@ -182,9 +182,9 @@ def test_unhealthy_fleet_stalls_rollout() -> None:
     assert made.rollouts[0].waits == "3 of 6 VMs are unhealthy"
 
 
-@pytest.mark.parametrize(("minutes", "summary"), [(2, "Reconciling"), (11, "Stalled")])
+@pytest.mark.parametrize(("minutes", "summary"), [(11, "Reconciling"), (21, "Stalled")])
 def test_broken_successor_stalls_fleet(minutes: int, summary: str) -> None:
-    """A requested replacement needs a person if its new VM has not served for ten minutes."""
+    """A requested replacement needs a person if its new VM does not serve after the progress deadline."""
     created = NOW - timedelta(minutes=minutes)
     members = [*SIX, failing(a_member(7, "1", tags={REPLACES: "web-000001"}, created_at=created))]
     made = plan_with({LEAVING: "1a"}, members, a_fleet(6))

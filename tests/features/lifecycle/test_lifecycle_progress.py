@@ -109,6 +109,29 @@ def test_successors_that_never_start() -> None:
     assert (len(web.sent("create")), web.serving) == (3, {vm(1), vm(2), vm(3)})
 
 
+def expired(startup_minutes: int, deadline: int) -> RunningFleet:
+    """Five VMs that have expired, and whose successors take this long to become healthy."""
+    update = {"type": "OnDelete", "expireAfterDays": 1, "progressDeadlineMinutes": deadline}
+    web = RunningFleet(replicas=5, update=update)
+    web.scenario(startup=60 * startup_minutes)
+    web.skip(25 * 60)
+    return web
+
+
+def test_slow_successor_within_the_deadline() -> None:
+    """A successor that starts slowly, but within the progress deadline, stalls nothing."""
+    web = expired(startup_minutes=15, deadline=30)
+    web.until(lambda: web.stalled or web.sent("delete"))
+    assert web.stalled is None
+
+
+def test_late_successors_have_helped() -> None:
+    """Successors that become available soon after the progress deadline stall the fleet only until then, and cause no wait."""
+    web = expired(startup_minutes=14, deadline=10)
+    web.until(lambda: web.stalled == "ReplacementStuck", minutes=20)
+    web.until(lambda: len(web.sent("delete")) == 5, minutes=100)
+
+
 def test_scale_out_in_a_rollout() -> None:
     """VMs that a scale-out creates with the last proven template are no failed successors."""
     web = RunningFleet(replicas=1, update=quick(bake=10))
@@ -120,7 +143,7 @@ def test_scale_out_in_a_rollout() -> None:
 
 
 def test_wait_for_a_vm_that_stays_down() -> None:
-    """A restart that waits for a VM that has shut down is stalled only after ten minutes, names that VM, and goes on with it."""
+    """A restart that waits for a VM that has shut down is stalled after ten minutes, also for commands, names that VM, and goes on with it."""
     web = RunningFleet(replicas=2)
     web.by_hand(vm(2), PowerOperation.POWER_OFF)
     web.run(2)
@@ -129,6 +152,7 @@ def test_wait_for_a_vm_that_stays_down() -> None:
     assert web.stalled is None
     web.run(20)
     assert (web.stalled, f"not available: {vm(2)}" in web.said) == ("Availability", True)
+    assert web.preview().status.summary == "Stalled"
     web.missing = 1
     web.by_hand(vm(2), PowerOperation.START)
     web.converge(15)
@@ -143,6 +167,21 @@ def test_wait_for_a_successor_without_capacity() -> None:
     assert (web.stalled, "no VM can be created" in web.said) == ("Availability", True)
 
 
+@pytest.mark.parametrize("zones", [["1"], ["1", "2", "3"]])
+def test_attempts_do_not_end_a_stall(zones: list[str]) -> None:
+    """A rollout without capacity stays stalled through each further attempt, and no longer once a new VM runs."""
+    web = RunningFleet(placement={"zones": zones}, update=quick())
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled, minutes=60)
+    first, attempts = web.stalled, len(web.sent("create"))
+    web.until(lambda: web.stalled != first or len(web.sent("create")) > attempts + 3, minutes=180)
+    assert web.stalled == first
+    web.scenario(capacity=())
+    web.until(lambda: web.stalled is None, minutes=70)
+    assert web.images[NEW] == 1
+
+
 def test_successors_that_fail_after_a_while() -> None:
     """Two VMs whose successors serve for half an hour each share one count, and repair stops for both."""
     web = RunningFleet(replicas=9, repair=REPLACE)
@@ -154,6 +193,24 @@ def test_successors_that_fail_after_a_while() -> None:
     web.region.make_unhealthy(vm(2))
     web.run(150)
     assert (len(web.sent("create")), web.stalled) == (4, "NoProgress")
+
+
+def test_drain_that_frees_quota() -> None:
+    """A rollout without quota for a surge is not stalled while it drains the VMs that it deletes first."""
+    web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 5})
+    web.scenario(default_quota=6)
+    web.missing = 1
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None
+
+
+def test_last_vm_is_no_deadlock() -> None:
+    """A restart that waits because its VM has become the only one is stalled for availability, and not for other work."""
+    web = RunningFleet(replicas=1)
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.stalled, minutes=15)
+    assert web.stalled == "Availability"
 
 
 def test_circle_of_waits() -> None:

@@ -35,7 +35,7 @@ NOT_SIMULATED = {
     *(Prevented.OLD_SET, Prevented.NO_CONSENT, Prevented.NO_NAT_PORT),
     *(Prevented.WAVE, Prevented.FLEETS_ROLLING, Prevented.COST_LIMIT),
     *(Prevented.BUSY, Prevented.CLEANUP, Prevented.IDLE_UNKNOWN, Prevented.CANNOT_DEALLOCATE),
-    *(Prevented.NO_PROGRESS, Prevented.DEADLOCK, Prevented.PROMISE),
+    *(Prevented.NO_PROGRESS, Prevented.DEADLOCK, Prevented.PROMISE, Prevented.REPLACEMENT_STUCK),
 }
 """The simulation has no slots, admit hook, migration, NAT rules, waves, workers, prices or faults that last.
 
