@@ -25,10 +25,10 @@ _IGNORE = "set update.backendHealth: Ignore"
 
 def with_backend_health(context: PlanningContext, memory: CompanionMemory, plan: Plan) -> Plan:
     """Return the plan with notes about backend pools, and with the waits for them that do not end by themselves."""
-    fleet, observed = context.fleet, context.observed
-    wanted = backend_health.to_prove_for_migration(fleet, observed)
-    wanted |= backend_health.to_prove(fleet, observed)
-    names = (*backend_health.unproven(context), *backend_health.unproven_for_migration(context))
+    wanted, names = (
+        backend_health.to_prove(context.fleet, context.observed),
+        backend_health.unproven(context),
+    )
     waiting = {name: [one.lower() for one in wanted[name]] for name in sorted(names)}
     notes = dict(_notes(memory, waiting))
     overdue = {} if _is_moving(plan) else _overdue(context, memory, waiting)

@@ -28,7 +28,7 @@ from controller.core.disruption.spot_notices import find_noticed
 from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase, classify
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
 from controller.core.rollout import advance, outage, sources
 from controller.core.rollout.failures import progress_deadline
@@ -79,7 +79,6 @@ CAUSES = (
 
 URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
 _PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
-_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 _CAN_WAIT = frozenset({Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
 _ON_ALL_VMS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
 _UNSEEN = Blocked(
@@ -127,7 +126,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     member, reason, effect = candidate.member, candidate.reason, candidate.effect
     record = present_records(context).get(member.name)
     has_begun = candidate.has_begun(record)
-    is_repair = reason in _REPAIRS
+    is_repair = reason in REPAIRS
     is_unhindered = effect is Effect.NONE
     is_possible = is_unhindered or (has_begun and effect < Effect.FORBIDS)
 
@@ -187,13 +186,13 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         one = _within_cost(context, one)
     elif context.observed.costs and one.reason in _PLANNED_RESTARTS:
         one = _with_room_for_substitute(context, one)
-    is_for_one_vm = one.reason is Reason.ASKED or one.reason in _REPAIRS
+    is_for_one_vm = one.reason is Reason.ASKED or one.reason in REPAIRS
     one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=is_for_one_vm)
     if cause.process:
         # A rollout completes what it has begun, so that no additional VM is left running.
         effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS
         one = one.hindered(suspension.block(context.fleet, cause.process, context.now), effect)
-    if one.reason is not Reason.ASKED and one.reason not in _REPAIRS:
+    if one.reason is not Reason.ASKED and one.reason not in REPAIRS:
         one = one.hindered(_outage(context, one), Effect.HALTS)
         if one.member.instance.power_state is PowerState.UNKNOWN and _has_run(context, one):
             one = one.hindered(_UNSEEN, Effect.HALTS)
@@ -257,7 +256,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
 def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
     """Return that Azure has refused the request. If it is the same for all VMs, no other is taken out of service for it."""
     is_for_all = one.reason in _ON_ALL_VMS or one.action is Action.UPDATE
-    needs_permission = one.action is Action.UPDATE or one.reason in _REPAIRS
+    needs_permission = one.action is Action.UPDATE or one.reason in REPAIRS
     for failure in context.memory.failed_requests:
         applies = failure.is_forbidden if needs_permission else failure.is_refusal
         applies = applies and (is_for_all or failure.subject == one.member.name)

@@ -12,7 +12,7 @@ from controller.core.context.memory_updates import failure_of
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import counted, some, time_of_day
-from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
+from controller.core.model.reasons import REPAIRS, REPLACEMENTS, Prevented, Reason
 from controller.core.model.topology import read_topology
 from controller.core.placement import spread
 from controller.core.protection.data_disks import data_disks_deleted_with
@@ -55,7 +55,6 @@ _ENDS = {
 }
 """What the time of a wait means, where "until" would mislead."""
 _SCALE_IN = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
-_REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 
 
 def done_to(one: Disruption) -> str:
@@ -84,7 +83,7 @@ def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> 
     if one.stage is not Stage.PENDING:
         is_next = one.stage is Stage.MARKED and one.action is not Action.REPLACE
         return f"{verb} {'next to be' if is_next else 'being'} {done_to(one)}{waits}"
-    if one.reason in _REPAIRS:
+    if one.reason in REPAIRS:
         return _repair(one, now, plural=plural)
     return f"{verb} {done_to(one)} later ({one.reason}){waits}"
 

@@ -18,7 +18,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Effect, begun
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.streaks import MAX_FAILURES, Streak
-from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.availability import Phase
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import REPLACES
@@ -201,7 +201,7 @@ def _marked(context: PlanningContext, pool: Pool, reason: Reason) -> set[str]:
 
 
 def _is_good(context: PlanningContext, member: Member) -> bool:
-    return context.health[member.name] is Answer.YES
+    return context.availability[member.name].is_available
 
 
 def _has_failed(context: PlanningContext, member: Member, work: _Work) -> bool:
@@ -209,7 +209,7 @@ def _has_failed(context: PlanningContext, member: Member, work: _Work) -> bool:
     created, since = member.instance.created_at or context.now, context.since(member)
     if member.name in work.needed:
         return since < created + PROVEN_AFTER
-    phase = classify(member.instance, context.now)
+    phase = context.availability[member.name].phase
     if phase in {Phase.FAILED_CREATE, Phase.HUNG}:
         # A lack of capacity has waits of its own, and no VM was lost by it.
         return not failures.lacked_capacity(member)

@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
-from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import REPLACES
@@ -66,7 +66,7 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
         if member.instance.power_state is not PowerState.STOPPED or member.adopted:
             if own and (recent := _after_attempt(context, member, own)):
                 yield recent
-        elif classify(member.instance, context.now) is Phase.STOPPED:
+        elif context.availability[member.name].phase is Phase.STOPPED:
             yield _start_once(context, member, own)
 
 
@@ -123,7 +123,7 @@ def _next_attempt(
     record: DisruptionRecord | None,
     actions: Sequence[Action],
 ) -> Candidate:
-    is_off = classify(member.instance, context.now) is Phase.FAILED
+    is_off = context.availability[member.name].phase is Phase.FAILED
     why = "it is off after a failed operation" if is_off else "it is unhealthy"
     if record is None or record.action not in _LEVEL:
         first = Candidate(member, Reason.UNHEALTHY, why, actions[0])

@@ -10,7 +10,7 @@ from controller.core.disruption import causes, hung, progress, rebalance
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
 from controller.core.model import tag_values
-from controller.core.model.availability import UNHEALTHY_PHASES, Phase, classify, is_also_degraded
+from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -128,7 +128,7 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
     grows = context.fleet.grows_after_zone_loss
     in_outage = {member.name for member in outage.down_members(context)} if grows else set()
     for member in context.by_phase.active:
-        is_down = classify(member.instance, context.now) in _DOWN or member.name in in_outage
+        is_down = context.availability[member.name].phase in _DOWN or member.name in in_outage
         if not is_down or member.adopted or is_off_on_purpose(context, member):
             continue
         record = context.disruption_records.get(member.name)

@@ -273,8 +273,7 @@ def _not_in_backend_pools(context: PlanningContext) -> frozenset[str]:
     # Voters and VMs with data matter without traffic too.
     needs_traffic = not (context.fleet.quorum or context.fleet.identity)
     unreached = context.unreached if needs_traffic else frozenset()
-    unproven = (*backend_health.unproven(context), *backend_health.unproven_for_migration(context))
-    return unreached.union(unproven)
+    return unreached.union(backend_health.unproven(context))
 
 
 def _is_warm(context: PlanningContext, member: Member) -> bool:

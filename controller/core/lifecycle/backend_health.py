@@ -28,7 +28,7 @@ from providers.companions import BALANCER_POOLS, GATEWAY_POOLS, is_id_of
 from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
@@ -70,13 +70,9 @@ def backend_pools_of(template: Template) -> list[str]:
 
 
 def to_prove(fleet: Fleet, observed: Observed) -> dict[str, list[str]]:
-    """Return the new VMs that seem to serve, each with the backend pools that must show it."""
-    return _serving(observed, _by_role(fleet, observed)[_Role.NEW])
-
-
-def to_prove_for_migration(fleet: Fleet, observed: Observed) -> dict[str, list[str]]:
-    """Return the VMs that seem to serve in place of an old set, each with the backend pools that must show it."""
-    return _serving(observed, _undrained(observed, _migrating(fleet, observed, Direction.FORWARD)))
+    """Return the new VMs of rollouts, replacements and migrations that seem to serve, each with the pools that must show it."""
+    migrating = _undrained(observed, _migrating(fleet, observed, Direction.FORWARD))
+    return _serving(observed, migrating | _by_role(fleet, observed)[_Role.NEW])
 
 
 def _undrained(observed: Observed, vms: Mapping[str, list[str]]) -> dict[str, list[str]]:
@@ -116,6 +112,7 @@ def to_read(fleet: Fleet, observed: Observed) -> dict[str, str]:
 
 
 def _serving(observed: Observed, vms: Mapping[str, list[str]]) -> dict[str, list[str]]:
+    """Return those that serve as far as Azure shows. Their availability cannot be used: it depends on the result."""
     members = (one for one in observed.owned if one.name in vms) if vms else ()
     now = observed.observed_at
     return {one.name: vms[one.name] for one in members if serves(one.instance, now) is Answer.YES}
@@ -191,8 +188,7 @@ def after_read(
     now, roles = observed.observed_at, _by_role(fleet, observed)
     working = _working(observed, _serving(observed, roles[_Role.OLD]), pools)
     down, up, failing = {}, {}, []
-    new = to_prove_for_migration(fleet, observed) | _serving(observed, roles[_Role.NEW])
-    for name, ids in new.items():
+    for name, ids in to_prove(fleet, observed).items():
         is_unread = _is_unread(ids, pools)
         failed = _failed(name, ids, pools)
         if failed or (is_unread and name in before.down_since):
@@ -289,17 +285,6 @@ def _working(
 
 def unproven(context: PlanningContext) -> list[str]:
     """Return the new VMs that do not count as available because of a backend pool."""
-    return _not_shown(context, to_prove)
-
-
-def unproven_for_migration(context: PlanningContext) -> list[str]:
-    """Return the VMs that replace no VM of the old set because of a backend pool."""
-    return _not_shown(context, to_prove_for_migration)
-
-
-def _not_shown(
-    context: PlanningContext, find: Callable[[Fleet, Observed], dict[str, list[str]]]
-) -> list[str]:
     memory = context.memory.companions
     if memory is None or not memory.pools:
         return []
@@ -313,7 +298,7 @@ def _not_shown(
 
     return [
         name
-        for name, ids in find(context.fleet, context.observed).items()
+        for name, ids in to_prove(context.fleet, context.observed).items()
         if name in memory.down_since
         or any(is_open(memory.pools.get(one.lower()), name) for one in ids)
     ]

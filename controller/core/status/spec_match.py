@@ -146,7 +146,7 @@ def find_mismatches(
         *_migration(plan),
         *_numbers(existing, observed, running, plan),
         *_needing_person(observed, plan),
-        *_unhealthy(observed, plan),
+        *_unhealthy(plan),
         *_unadmitted(observed, plan),
         *_left_to_person(observed, plan),
         *_without_progress(observed, plan),
@@ -348,17 +348,15 @@ def _needing_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
             yield Mismatch(reason, f"{some(names)} {words}", lasting=True)
 
 
-def _unhealthy(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+def _unhealthy(plan: Plan) -> Iterator[Mismatch]:
     """Unhealthy VMs that are kept. They may recover without a person."""
     given_up = {
         one.instance for one in plan.disruptions if one.needs_person and one.stage is Stage.RESTING
     }
     names = [
-        one.name
-        for one in observed.abnormal
-        if classify(one.instance, observed.observed_at) is Phase.UNHEALTHY
-        and one.name not in plan.victims
-        and one.name not in given_up
+        name
+        for name, found in plan.not_available.items()
+        if found.phase is Phase.UNHEALTHY and name not in plan.victims and name not in given_up
     ]
     if plan.desired and names:
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} unhealthy"
