@@ -106,6 +106,11 @@ class PlanDraft:
         """Remove all steps of one kind."""
         self._steps = [step for step in self._steps if not isinstance(step, kind)]
 
+    @property
+    def remaining(self) -> list[Member]:
+        """The active VMs that the gate has not admitted so far."""
+        return [member for member in self.active if member.name not in self.admitted]
+
     def add_batch(self, names: Sequence[str]) -> None:
         """Keep the place after all other steps for the deletion of these VMs."""
         self._batches.append((len(self._steps), names))

@@ -57,8 +57,7 @@ class _Advancer:
         context, draft = outcomes.context, outcomes.draft
         self._outcomes = outcomes
         self._context = context
-        present = [member for member in draft.active if member.name not in draft.admitted]
-        self._early = missing_early(context, draft, present)
+        self._early = missing_early(context, draft)
         self.gate = Gate(draft, ledger_for_work(context, draft))
         self.deletions: list[Proposal] = []
         self._needed_back = self._first_needed_back(works)

@@ -12,7 +12,7 @@ from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.gate import successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
-from controller.core.model.availability import Answer, Phase, classify, depends_on_unknown_power
+from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
 from controller.core.model.reasons import REPAIRS, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
@@ -22,7 +22,7 @@ from controller.core.scaling import early_deletion, scaling
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -47,16 +47,25 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         },
     }
     ledger = open_ledger(replace(context, serving=serving), draft.active)
-    present = [member for member in draft.active if member.name not in draft.admitted]
     sizes = ledger.sizes + Counter({pool.name: len(new.choices) for pool, new in draft.placed})
-    uncreated = Counter({pool.name: pool.count for pool in context.fleet.pools}) - sizes
+    wanted = Counter({pool.name: pool.count for pool in context.fleet.pools})
+    # Room that is being made ends the lack by itself.
+    uncreated = Counter[str]() if draft.giving_way else wanted - sizes
+    lasting = {
+        member.name
+        for member in draft.remaining
+        if context.serving[member.name] is not Answer.YES
+        and _is_lasting(context, member, uncreated)
+    }
+    starting = {pool: names - lasting for pool, names in ledger.counts.starting.items()}
     return replace(
         ledger,
         context=context,
+        counts=replace(ledger.counts, starting=starting),
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
-        lasting=_lasting(context, present, uncreated),
+        lasting=_count(context, lasting),
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_successor=lambda name, leaving: successor.obstacle(
@@ -97,16 +106,10 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         yield from draft.awaited_in
 
 
-def _lasting(
-    context: PlanningContext, present: Sequence[Member], uncreated: Counter[str]
-) -> Counter[tuple[str | None, Answer]]:
-    """Count the VMs that are not available and will stay so, by pool or fleet and by whether they may serve."""
+def _count(context: PlanningContext, names: Collection[str]) -> Counter[tuple[str | None, Answer]]:
+    """Count VMs by pool or fleet and by whether they may serve."""
     return Counter(
-        (pool, answer)
-        for member in present
-        if (answer := context.serving[member.name]) is not Answer.YES
-        and _is_lasting(context, member, uncreated)
-        for pool in (context.pools[member.name].name, None)
+        (pool, context.serving[name]) for name in names for pool in (context.pools[name].name, None)
     )
 
 
@@ -118,19 +121,32 @@ def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str
     has_record = member.name in context.disruption_records
     if not has_record and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
-    if candidate and _is_next(context, candidate):
-        gets_no_vm = uncreated[context.pools[member.name].name] > 0
-        if not (gets_no_vm and candidate.action is Action.REPLACE):
-            return False
+    if (
+        candidate
+        and _is_next(context, candidate)
+        and not _is_held_up(context, candidate, uncreated)
+    ):
+        return False
     # Before the rules for new VMs: a person may stop one of any age.
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     is_outage = limits.is_meltdown(context.fleet, context.by_phase)
     if is_outage or _is_unproven(context, member, candidate):
         return False
-    may_come_up = classify(member.instance, context.now) in {Phase.CREATING, Phase.RUNNING}
+    found = context.availability[member.name]
+    may_come_up = found.phase in {Phase.CREATING, Phase.RUNNING} and not found.is_overdue(
+        context.now
+    )
     is_in_grace = context.now < context.since(member) + grace_period(context.fleet)
     return not (may_come_up or is_in_grace or depends_on_unknown_power(member.instance))
+
+
+def _is_held_up(context: PlanningContext, candidate: Candidate, uncreated: Counter[str]) -> bool:
+    """Whether a VM without a surge cannot be deleted first either: it may serve, or its pool already lacks a VM."""
+    name = candidate.member.name
+    may_serve = context.health[name] is not Answer.NO
+    is_pool_short = uncreated[context.pools[name].name] > 0
+    return candidate.action is Action.REPLACE and (may_serve or is_pool_short)
 
 
 def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate | None) -> bool:
@@ -161,7 +177,7 @@ def _is_next(context: PlanningContext, candidate: Candidate) -> bool:
     return candidate.effect is Effect.NONE or repair_is_due_later or is_delayed or continues
 
 
-def missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[Member]) -> int:
+def missing_early(context: PlanningContext, draft: PlanDraft) -> int:
     """Return how many VMs are taken out of service before others serve, because there is no room for these."""
     is_creating = any(placed.choices for _, placed in draft.placed) or context.by_phase.creating
     is_forbidden = context.fleet.quorum or context.fleet.update.max_unavailable is not None
@@ -170,8 +186,8 @@ def missing_early(context: PlanningContext, draft: PlanDraft, present: Sequence[
     has_begun = any(record.drained_at for record in context.disruption_records.values())
     if draft.giving_way and not has_begun:
         return 0
-    marked = [vm for vm in present if vm.name in context.decisions.replacing]
-    others = [vm for vm in present if vm.name not in context.decisions.replacing]
+    marked = [vm for vm in draft.remaining if vm.name in context.decisions.replacing]
+    others = [vm for vm in draft.remaining if vm.name not in context.decisions.replacing]
     if not scaling.creatable(context, others, marked):
         return 0
     return max(1, context.fleet.count // early_deletion.ONE_IN)

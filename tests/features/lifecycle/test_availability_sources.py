@@ -11,6 +11,7 @@ from controller.core.gate import commands
 from controller.core.lifecycle import health_reads
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
+from controller.core.model.tags import POOL
 from controller.core.plan import observe_context
 from controller.core.status.conditions import PassFacts, conditions_after
 from controller.spec.values import Action
@@ -329,3 +330,18 @@ def test_failed_extension_shortens_no_grace_period(is_upgrade: bool) -> None:
     assert web.sent("restart") == []
     single_passes(6)
     assert web.names("restart") == [vm(1)]
+
+
+@pytest.mark.parametrize("other_image", [OLD, NEW])
+def test_unknown_vm_stops_no_other_pool(other_image: str) -> None:
+    """A VM with an available successor does not wait for an old VM of another pool that stays unknown, outdated or not."""
+    web, reports = old_fleet(**pools(front=2, back=2), update=quick(0, maxSurge=1))
+    web.skip(1500)
+    web.spec["pools"][0]["template"] = template(NEW)
+    web.edit()
+    web.until(lambda: web.sent("create"))
+    unknown = next(name for name, found in web.vms.items() if found.tags[POOL] == "back")
+    reports.always = silent(unknown)
+    web.spec["pools"][1]["template"] = template(other_image)
+    web.edit()
+    web.until(lambda: web.images[OLD] == (2 if other_image == OLD else 0), 90)

@@ -114,3 +114,18 @@ def test_evicted_pool_stops_no_other() -> None:
         web.evict(name)
     web.missing = 3
     web.until(lambda: web.images == {NEW: 3})
+
+
+def test_no_drain_while_room_is_made() -> None:
+    """A drain is not begun and undone because another pool lacks a VM until a kept VM has given way."""
+    spec = _with_first_pool(OLD, replicas=6)
+    repair = {**REPAIR, "keepFailed": {}}
+    web = RunningFleet(**spec, update=quick(maxSurge=1), repair=repair, drain=DRAIN)
+    web.skip(1500)
+    web.scenario(quotas={"standardDSv5Family": 20})
+    web.edit(**_with_first_pool(NEW, replicas=6))
+    web.until(lambda: web.sent("create"))
+    web.region.add(HealthFault(instance=vm(4)))
+    web.missing = 1
+    web.until(lambda: vm(1) not in web.vms)
+    assert web.kinds(vm(1)) == ["drain", "delete"]
