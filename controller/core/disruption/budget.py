@@ -16,15 +16,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """How many VMs a pool may have in addition, and how many may be missing.
-
-    ``is_strict``: the spec sets the second number, so no VM is deleted early to make room. ``total`` is how many are marked at a
-    time.
-    """
+    """How many VMs a pool may have in addition, how many may be missing, and how many are marked at a time."""
 
     surge: int
     missing: int
-    is_strict: bool
     total: int
 
 
@@ -61,7 +56,6 @@ def restarts_with_substitute(fleet: Fleet) -> bool:
 def _limited(fleet: Fleet, surge: int, missing: int) -> Budget:
     # VMs that a cost limit does not allow are missing already. One is left, so that work without a surge can end.
     missing = max(min(1, missing), missing - sum(pool.over_limit for pool in fleet.pools))
-    is_strict = fleet.update.max_unavailable is not None
     if fleet.quorum is None:
-        return Budget(surge, missing, is_strict, surge + missing)
-    return Budget(min(1, surge), min(1, missing), is_strict, 1)
+        return Budget(surge, missing, surge + missing)
+    return Budget(min(1, surge), min(1, missing), 1)

@@ -27,7 +27,7 @@ from controller.core.disruption.hung import hung_vms
 from controller.core.disruption.spot_notices import find_noticed
 from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
-from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
 from controller.core.rollout import advance, outage, sources
@@ -80,7 +80,6 @@ CAUSES = (
 URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
 _PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
 _CAN_WAIT = frozenset({Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
-_ON_ALL_VMS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
 _UNSEEN = Blocked(
     Prevented.AVAILABILITY, "Azure shows no power state, so a person may have switched it off"
 )
@@ -138,7 +137,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_in_progress = record is not None and record.is_in_progress(member.instance, context.now)
     # If an operation has broken a VM, its record is what stops the operation, so repair leaves it alone.
     is_requested = has_begun and was_sent and not is_repair
-    must_complete = reason in _ON_ALL_VMS or is_unhindered
+    must_complete = reason in _PLANNED_RESTARTS or is_unhindered
     completes_request = is_requested and must_complete and not candidate.serves_again
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
     yields_to_repair = member.name in hung_vms(context) and candidate.action is not Action.REPLACE
@@ -194,7 +193,8 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         one = one.hindered(suspension.block(context.fleet, cause.process, context.now), effect)
     if one.reason is not Reason.ASKED and one.reason not in REPAIRS:
         one = one.hindered(_outage(context, one), Effect.HALTS)
-        if one.member.instance.power_state is PowerState.UNKNOWN and _has_run(context, one):
+        has_run = context.availability[one.member.name].phase is not Phase.CREATING
+        if has_run and one.member.instance.power_state is PowerState.UNKNOWN:
             one = one.hindered(_UNSEEN, Effect.HALTS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
 
@@ -204,8 +204,8 @@ def _lacking_helper(context: PlanningContext, one: Candidate) -> Blocked | None:
     if one.reason not in _PLANNED_RESTARTS or not restarts_with_substitute(context.fleet):
         return None
     pool = context.pools[one.member.name]
-    budget = budget_of(context.fleet, pool)
-    may_lack_one = pool.count > 1 and (budget.missing or not budget.is_strict)
+    is_strict = context.fleet.update.max_unavailable is not None
+    may_lack_one = pool.count > 1 and (budget_of(context.fleet, pool).missing or not is_strict)
     return None if may_lack_one else helper_obstacle(context)
 
 
@@ -229,10 +229,6 @@ def _within_cost(context: PlanningContext, one: Candidate) -> Candidate:
     return one.hindered(found, Effect.DELAYS, needs_person=True)
 
 
-def _has_run(context: PlanningContext, one: Candidate) -> bool:
-    return classify(one.member.instance, context.now) is not Phase.CREATING
-
-
 def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
     member, is_asked = one.member, one.reason is Reason.ASKED
     # Unreadable locks stop all work without undoing any.
@@ -243,7 +239,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
     is_left_alone = not is_asked and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
-    if one.action is Action.REPLACE or one.reason in _ON_ALL_VMS:
+    if one.action is Action.REPLACE or one.reason in _PLANNED_RESTARTS:
         suspended = (
             suspension.block(context.fleet, process, context.now)
             for process in (Process.CREATE, Process.DELETE)
@@ -255,7 +251,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
 
 def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
     """Return that Azure has refused the request. If it is the same for all VMs, no other is taken out of service for it."""
-    is_for_all = one.reason in _ON_ALL_VMS or one.action is Action.UPDATE
+    is_for_all = one.reason in _PLANNED_RESTARTS or one.action is Action.UPDATE
     needs_permission = one.action is Action.UPDATE or one.reason in REPAIRS
     for failure in context.memory.failed_requests:
         applies = failure.is_forbidden if needs_permission else failure.is_refusal

@@ -107,9 +107,8 @@ def _is_surplus(
     pool = context.pools[member.name]
     present = [one for one in members.active(context, pool) if one not in earlier]
     if reason is Reason.SPOT_RETURN:
-        regular = sum(one.instance.priority is Priority.REGULAR for one in present)
         is_wanted = context.fleet.rebalance is not None and context.fleet.rebalance.return_to_spot
-        return is_wanted and regular > spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR]
+        return is_wanted and _regular_excess(pool, present) > 0
     substitute = next(
         (one for one in present if one.instance.tags.get(REPLACES) == member.name), None
     )
@@ -117,10 +116,7 @@ def _is_surplus(
         return True
     if _is_outside(context, substitute):
         return False
-    own, every = (
-        context.domains(present),
-        context.domains(context.by_phase.active) - context.domains(earlier),
-    )
+    own, every = context.domains(present), _spreads(context, pool)[1] - context.domains(earlier)
     old, new = context.domains([member]), context.domains([substitute])
     return _unevenness(context, own - old, every - old) < _unevenness(
         context, own - new, every - new
@@ -183,16 +179,18 @@ def _layout(context: PlanningContext) -> Layout:
     return Layout({}, context.topology.eligible, context.fleet.placement.weights)
 
 
+def _spreads(context: PlanningContext, pool: Pool) -> tuple[Counter[str], Counter[str]]:
+    """Count the VMs of a pool, and those of the fleet, by domain."""
+    return context.domains(members.active(context, pool)), context.domains(context.by_phase.active)
+
+
 def _skew(context: PlanningContext, counts: Counter[str]) -> int:
     return spread.skew(counts, _layout(context))
 
 
 def _too_many(context: PlanningContext, pool: Pool, movable: Sequence[Member]) -> Iterator[Member]:
     """Yield VMs of the fullest domains, as long as the skew of the pool or of the fleet is above ``maxSkew``."""
-    own, every = (
-        context.domains(members.active(context, pool)),
-        context.domains(context.by_phase.active),
-    )
+    own, every = _spreads(context, pool)
     limit, layout = context.fleet.placement.max_skew, _layout(context)
     if max(_skew(context, own), _skew(context, every)) <= limit:
         return
@@ -230,10 +228,7 @@ def _regular_surplus(
         context.fleet.rebalance and context.fleet.rebalance.return_to_spot
     ):
         return iter(())
-    present = sum(
-        one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
-    )
-    surplus = present - spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR]
+    surplus = _regular_excess(pool, members.active(context, pool))
     regular = [one for one in movable if one.instance.priority is Priority.REGULAR]
     return islice(_free(context, regular), surplus) if surplus > 0 else iter(())
 
@@ -280,14 +275,10 @@ def _is_better(
         return all(cell.priority is Priority.SPOT for cell in cells)
     move = Counter(cell.domain for cell in cells)
     move.subtract(context.domains(chosen))
-    own, every = (
-        context.domains(members.active(context, pool)),
-        context.domains(context.by_phase.active),
-    )
+    own, every = _spreads(context, pool)
     regular = sum(one.instance.priority is Priority.REGULAR for one in chosen)
-    if sum(cell.priority is Priority.REGULAR for cell in cells) > regular + _lacking_regular(
-        context, pool
-    ):
+    lacking = max(0, -_regular_excess(pool, members.active(context, pool)))
+    if sum(cell.priority is Priority.REGULAR for cell in cells) > regular + lacking:
         return False
     if all(_is_outside(context, one) for one in chosen):
         return True
@@ -300,11 +291,10 @@ def _is_better(
     )
 
 
-def _lacking_regular(context: PlanningContext, pool: Pool) -> int:
-    present = sum(
-        one.instance.priority is Priority.REGULAR for one in members.active(context, pool)
-    )
-    return max(0, spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR] - present)
+def _regular_excess(pool: Pool, vms: Sequence[Member]) -> int:
+    """Return how many more of these VMs are Regular than the Spot mix wants; negative if fewer are."""
+    regular = sum(vm.instance.priority is Priority.REGULAR for vm in vms)
+    return regular - spot_mix.targets(pool.spot, pool.count)[Priority.REGULAR]
 
 
 def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
@@ -313,14 +303,10 @@ def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell)
         return cell.priority is Priority.SPOT and _is_surplus(context, member, reason, ())
     if _is_outside(context, member):
         return True
-    own, domain = (
-        context.domains(members.active(context, context.pools[member.name])),
-        context.topology.domain_of(member),
-    )
-    layout = _layout(context)
-    return (own[cell.domain] + 1) * layout.load_per_vm(cell.domain) <= own[
-        domain
-    ] * layout.load_per_vm(domain) and cell.domain != domain
+    own, _ = _spreads(context, context.pools[member.name])
+    domain, load = context.topology.domain_of(member), _layout(context).load_per_vm
+    is_emptier = (own[cell.domain] + 1) * load(cell.domain) <= own[domain] * load(domain)
+    return is_emptier and cell.domain != domain
 
 
 def _trial(context: PlanningContext, pool: Pool, chosen: Sequence[Member]) -> list[Cell]:

@@ -50,7 +50,7 @@ _FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
 _STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
 _SURPLUS_FIRST = Blocked(Prevented.BUDGET, "a surplus VM is deleted first, to keep the spread")
 _NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
-_NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
+NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
 
 def _is_marked(context: PlanningContext, pool: Pool) -> bool:
@@ -59,6 +59,11 @@ def _is_marked(context: PlanningContext, pool: Pool) -> bool:
         for name, record in context.disruption_records.items()
         if not record.waits
     )
+
+
+def _may_have_served(one: Candidate, work: Work | None) -> bool:
+    """Whether a VM was taken out of service for another reason than a repair."""
+    return work is not None and is_committed(work.record) and one.reason not in REPAIRS
 
 
 def _waits_for_job(context: PlanningContext, work: Work) -> bool:
@@ -144,7 +149,8 @@ class RemainingBudget:
             obstacle = self._begin(one, pool)
         if obstacle is None and not is_free:
             self._places(one, work).subtract((pool, None))
-            if work and is_committed(work.record) and self._has_gone_down(one):
+            if _may_have_served(one, work) and self._is_down(one):
+                # It may be down because of the work on it, so it uses a place of each kind.
                 self._left_for_down.subtract((pool, None))
             if work:
                 self.take_substitute(one)
@@ -155,13 +161,9 @@ class RemainingBudget:
     def _is_down(self, one: Candidate) -> bool:
         return self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS
 
-    def _has_gone_down(self, one: Candidate) -> bool:
-        """Whether a VM may be down because of the work on it, so that it uses a place of each kind."""
-        return self._is_down(one) and one.reason not in REPAIRS
-
     def _places(self, one: Candidate, work: Work | None) -> Counter[str | None]:
-        may_have_served = work and is_committed(work.record) and one.reason not in REPAIRS
-        return self._left_for_down if self._is_down(one) and not may_have_served else self._left
+        was_down = self._is_down(one) and not _may_have_served(one, work)
+        return self._left_for_down if was_down else self._left
 
     def take_substitute(self, one: Candidate) -> bool:
         """Count a surplus VM of the pool as the substitute of a marked one, and return whether there is one."""
@@ -195,7 +197,7 @@ class RemainingBudget:
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:
         context = self._context
         if context.observed.locks is None:
-            return _NO_LOCKS
+            return NO_LOCKS
         # No availability floor protects VMs that do not serve, so the budget counts their successors until these have started.
         is_unprotected = (
             one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES

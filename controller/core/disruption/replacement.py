@@ -13,6 +13,7 @@ from controller.core.disruption import actions, drain, marking
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
+from controller.core.disruption.remaining_budget import NO_LOCKS
 from controller.core.disruption.work import is_committed, successors
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
@@ -31,8 +32,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.work import Work
-
-_NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
 
 def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
@@ -86,7 +85,7 @@ class _Advancer:
         )
         if self._context.observed.locks is None:
             outcomes.add(
-                one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, _NO_LOCKS
+                one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, NO_LOCKS
             )
         elif record.action is Action.UPDATE:
             actions.update(outcomes, one, record)

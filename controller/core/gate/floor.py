@@ -63,6 +63,7 @@ def may_be_missing(ledger: Ledger, proposal: Proposal, pool: str | None) -> int:
 
 
 def _as_in_spec(ledger: Ledger, pool: str | None) -> int:
+    """Count the VMs that are wanted before a cost limit applies."""
     pools = ledger.context.fleet.pools
     return sum(each.wanted.desired for each in pools if pool in {None, each.name})
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from controller.core.gate.proposal import Proposal
     from controller.core.gate.quorum import VotingGroup
     from controller.core.model.observed import Member
-    from controller.core.model.reasons import Blocked
+    from controller.core.model.reasons import Blocked, Reason
     from controller.core.scaling.victims import DeletionGuard
 
 
@@ -56,6 +56,7 @@ class Ledger:
         uncreated: VMs that pools lack and cannot get now.
         on_trial: The pools whose new template is not proven yet.
         try_successor: Returns why the successor of a VM could not be created after some others have left.
+        try_place: Returns which promise the place of its successor would weaken.
     """
 
     context: PlanningContext
@@ -73,6 +74,7 @@ class Ledger:
     uncreated: Counter[str] = field(default_factory=Counter)
     on_trial: Mapping[str, TemplateOnTrial] = field(default_factory=dict)
     try_successor: Callable[[str, Collection[str]], Blocked | None] = lambda _name, _leaving: None
+    try_place: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
 
     @property
     def leaving(self) -> set[str]:

@@ -2,6 +2,9 @@
 
 Each rule looks at one proposal and at the ledger, which already lacks the VMs that were admitted before. So two features can never
 spend the same spare VM.
+
+Whether work on a VM is due at all is decided before: by ``disruption/causes.py`` (windows, outages, cost limits) and by the places in
+``disruption/remaining_budget.py``. It asks about protections, promises and successors too, so that no VM is created in vain.
 """
 
 from __future__ import annotations
@@ -94,7 +97,10 @@ def _max_delete(ledger: Ledger, _: Proposal) -> Blocked | None:
 
 
 def _floor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """Enough other VMs are available. Removing a VM that does not serve costs no availability."""
+    """As many others are available as are wanted, less ``maxUnavailable`` or those that are missing for good, whichever is more.
+
+    A scale-in leaves all that are wanted. Removing a VM that does not serve costs no availability.
+    """
     return _for_action(floor.shortage(ledger, proposal), proposal)
 
 
@@ -119,8 +125,13 @@ def _majority(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _promises(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """The quorum and ``spare: Zone`` survive the loss of a domain. For replacements, ``promised_places`` decides before the mark."""
+    """After a scale-in, the quorum and ``spare: Zone`` of the new count survive the loss of a domain."""
     return ledger.promises.blocker(proposal.member) if ledger.promises else None
+
+
+def _successor_in_place(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """The successor of a VM that works is where it weakens neither the quorum, nor ``spare: Zone``, nor ``maxSkew``."""
+    return ledger.try_place(proposal.member, proposal.reason) if proposal.deletes else None
 
 
 def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
@@ -169,7 +180,7 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _one_voter(ledger: Ledger, _: Proposal) -> Blocked | None:
-    """Only one voter changes at a time, whether it is available or not."""
+    """Only one voter changes at a time, whether it is available or not. Of the victims of a scale-in, a pass takes only the first."""
     if ledger.voters is None:
         return None
     if ledger.voters.changing or not ledger.out_of_service:
@@ -231,6 +242,7 @@ RULES = (
     # What it must get in return.
     Rule(_has_successor, Kind.DISRUPTION),
     Rule(_successor_fits, WORK),
+    Rule(_successor_in_place, WORK),
     Rule(_last_proven, Kind.DISRUPTION),
     # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
     Rule(_one_voter, Kind.DISRUPTION),

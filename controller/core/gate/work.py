@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import marking
+from controller.core.disruption import marking, promised_places
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
@@ -68,6 +69,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         lasting=_count(context, lasting),
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
+        try_place=partial(promised_places.obstacle, context),
         try_successor=lambda name, leaving: successor.obstacle(
             context, find_candidates(context)[name], leaving
         ),

@@ -87,6 +87,12 @@ def replaced_names(plan: Plan) -> set[str]:
     }
 
 
+def restarted_names(plan: Plan) -> set[str]:
+    """Return the VMs whose service a request of a plan interrupts."""
+    harmless = {Action.UPDATE, Action.START}
+    return {step.instance for step in plan.operations if step.action not in harmless}
+
+
 def read_records(observed: Observed) -> dict[str, str]:
     """Return the disruption record of each VM without its key, by name."""
     found = observed.scale_set.tags if observed.scale_set else {}

@@ -12,7 +12,6 @@ from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
 from controller.core.model.tags import REPLACES
-from controller.spec.values import Action
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import Health, PowerState, ProvisioningState
 
@@ -57,7 +56,7 @@ def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime
     edited = _removed_by_edit(fleet, observed, explicit, now) if explicit else 0
     if edited > 10 and edited * 100 > 30 * members and plan.approval is None:
         yield f"{edited} of {members} VMs would be deleted without approval"
-    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    adopted = _tagged(plan)
     joins = any(not one.owned and one.name in adopted for one in observed.members)
     if explicit and joins and len(fleet.pools) == 1 and plan.approval is None:
         yield f"{explicit} VMs would be deleted for adopted ones without approval"
@@ -91,7 +90,7 @@ def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     """An edit leaves as many VMs that may serve as are desired, or as there were before."""
     if fleet.absent:
         return
-    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    adopted = _tagged(plan)
     running = {
         one.name
         for one in observed.members
@@ -129,13 +128,9 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     VMs that are off for other reasons are not waited for, but use up ``maxUnavailable``. Without it, one in twenty may be
     missing besides them, if there is no room for substitutes.
     """
-    restarted = {
-        step.instance
-        for step in plan.operations
-        if step.action not in {Action.UPDATE, Action.START}
-    }
+    restarted = disruption.restarted_names(plan)
     taken = disruption.replaced_names(plan) | restarted
-    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    adopted = _tagged(plan)
     members = [one for one in observed.members if one.owned or one.name in adopted] if taken else []
     running = {
         one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
@@ -211,7 +206,7 @@ def _numbers(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Ite
 
 def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
     # VMs of a removed pool count only if the plan assigns them to another one.
-    tagged = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    tagged = _tagged(plan)
     known = {pool.name for pool in fleet.pools}
     outside = {
         one.name
@@ -258,13 +253,18 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
 
 def _size(observed: Observed, plan: Plan, now: datetime, without: Collection[str] = ()) -> int:
     """Number of VMs that count towards the size of the fleet, including those that the plan adopts."""
-    adopted = {step.instance for step in plan.steps if isinstance(step, Tag)}
+    adopted = _tagged(plan)
     return sum(
         (one.owned or one.name in adopted)
         and one.name not in without
         and _counts(one.instance, now)
         for one in observed.members
     )
+
+
+def _tagged(plan: Plan) -> set[str]:
+    """Return the VMs that a plan adopts, or assigns to another pool."""
+    return {step.instance for step in plan.steps if isinstance(step, Tag)}
 
 
 def _counts(found: Instance, now: datetime) -> bool:

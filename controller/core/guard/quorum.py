@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from controller.core.guard import disruption
 from controller.core.model.hooks import HookPhase
 from controller.core.model.reasons import Reason
-from controller.spec.values import Action
 from providers.base import Health, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
@@ -28,11 +27,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
     if not fleet.admit_hook or not fleet.count:
         return
-    restarted = {
-        step.instance
-        for step in plan.operations
-        if step.action not in {Action.UPDATE, Action.START}
-    }
+    restarted = disruption.restarted_names(plan)
     deletes = (step for step in plan.deletes if step.reason not in _WITHOUT_VOTE)
     taken = restarted | {victim.instance for step in deletes for victim in step.victims}
     running = [member for member in observed.owned if _runs(member)]
