@@ -45,7 +45,7 @@ class Web(RunningFleet):
         {**pools(a=3, b=3), "update": quick()},
     ],
 )
-def test_a_rollout_does_not_move_the_fleet_into_the_only_zone_with_room(spec: Any) -> None:
+def test_rollout_does_not_crowd_one_zone(spec: Any) -> None:
     """With spare capacity only in zone 2, a fleet of 2/2/2 is updated there, waits elsewhere, and ends when there is room."""
     web = Web(**spec)
     web.fill("1", "3", room=2, minutes=60)
@@ -59,7 +59,7 @@ def test_a_rollout_does_not_move_the_fleet_into_the_only_zone_with_room(spec: An
 
 @pytest.mark.parametrize("update", [{"maxSurge": 0}, {"maxSurge": 1}])
 @pytest.mark.parametrize("room", [0, 2])
-def test_the_successor_of_a_vm_that_was_deleted_first_is_not_relaxed(
+def test_late_successor_is_not_relaxed(
     update: Any, room: int
 ) -> None:
     """With maxUnavailable, each successor returns to a zone that lacks a VM, also if every pass is made by a new process."""
@@ -72,7 +72,7 @@ def test_the_successor_of_a_vm_that_was_deleted_first_is_not_relaxed(
     assert tags.VACATED not in web.tags
 
 
-def test_a_slot_returns_to_its_zone_after_a_rollout() -> None:
+def test_slot_returns_to_its_zone() -> None:
     """A slot without disks waits for capacity in its own zone, although its next VM could be created in another."""
     web = Web(identity={"keep": ["address"]}, update=quick())
     web.missing = 1
@@ -82,7 +82,7 @@ def test_a_slot_returns_to_its_zone_after_a_rollout() -> None:
     assert (web.zones, web.images) == (Counter("123"), {NEW: 3})
 
 
-def test_a_voter_in_a_full_zone_is_kept_until_the_zone_is_excluded() -> None:
+def test_voter_in_full_zone_is_kept() -> None:
     """The wait for a full zone is reported as stalled, and the remedy that it names ends it."""
     web = Web(quorum={}, update=quick())
     web.fill("2")
@@ -105,7 +105,7 @@ def test_a_successor_may_go_elsewhere_within_max_skew() -> None:
     assert (web.zones["2"], web.images[OLD]) == (1, 1)
 
 
-def test_the_guard_refuses_a_successor_that_weakens_the_spread() -> None:
+def test_guard_refuses_a_weaker_spread() -> None:
     """A plan that is right for maxSkew 2 breaks a rule of the guard if the spec allows only 1."""
     web = Web(replicas=6, update=quick(), placement={**THREE_ZONES, "maxSkew": 2})
     web.fill("2")
@@ -118,7 +118,7 @@ def test_the_guard_refuses_a_successor_that_weakens_the_spread() -> None:
     assert "weakens the spread" in violation
 
 
-def test_the_guard_refuses_a_scale_in_that_gives_up_the_quorum() -> None:
+def test_guard_keeps_quorum_in_scale_in() -> None:
     """A plan that empties a zone breaks a rule of the guard if the VMs are voters."""
     web = Web(replicas=4)
     alone = [name for name, found in web.vms.items() if web.zones[found.zone] == 1]
@@ -129,7 +129,7 @@ def test_the_guard_refuses_a_scale_in_that_gives_up_the_quorum() -> None:
     assert "the loss of one zone would leave 1" in violation
 
 
-def test_a_broken_vm_is_replaced_wherever_there_is_room() -> None:
+def test_broken_vm_is_replaced_anywhere() -> None:
     """Repair is not voluntary, so its new VM leaves a full zone."""
     web = Web(replicas=6, repair={"actions": ["Replace"], "graceMinutes": 2})
     broken = next(name for name, found in web.vms.items() if found.zone == "2")
@@ -140,7 +140,7 @@ def test_a_broken_vm_is_replaced_wherever_there_is_room() -> None:
 
 
 @pytest.mark.parametrize("edit", [{}, {"image": NEW}])
-def test_a_scale_in_moves_vms_first_to_keep_the_spare_zone(edit: Any) -> None:
+def test_scale_in_moves_vms_first(edit: Any) -> None:
     """After a third zone is added, 6/6/0 becomes 3/3/3, and six VMs would survive the loss of a zone all the time."""
     web = Web(replicas=6, spare="Zone", placement=TWO_ZONES, update=quick())
     web.edit(placement=THREE_ZONES, **edit)
@@ -151,7 +151,7 @@ def test_a_scale_in_moves_vms_first_to_keep_the_spare_zone(edit: Any) -> None:
     assert not any(found.type == "Stalled" and found.status == "True" for found in conditions)
 
 
-def test_a_scale_in_waits_for_a_zone_that_the_quorum_needs() -> None:
+def test_scale_in_waits_for_needed_zone() -> None:
     """Five voters in two zones become three only when the third zone has capacity for one."""
     web = Web(replicas=5, quorum={}, placement=TWO_ZONES)
     web.fill("3", minutes=30)
@@ -163,7 +163,7 @@ def test_a_scale_in_waits_for_a_zone_that_the_quorum_needs() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
-def test_a_new_template_reaches_the_vms_of_a_suspect_zone() -> None:
+def test_new_template_reaches_a_suspect_zone() -> None:
     """If the unhealthy VMs of one zone are cured by a new image, one VM tries it and the others follow."""
     web = Web(replicas=9, update=quick(), repair={"graceMinutes": 2})
     for name in [name for name, found in web.vms.items() if found.zone == "2"]:
@@ -175,7 +175,7 @@ def test_a_new_template_reaches_the_vms_of_a_suspect_zone() -> None:
 
 
 @pytest.mark.parametrize("replicas", [6, 9])
-def test_only_one_vm_tries_a_template_in_a_zone_that_has_failed(replicas: int) -> None:
+def test_one_vm_tries_a_failed_zone(replicas: int) -> None:
     """If the new VM in a suspect zone is unhealthy, too, it is replaced in another zone and no other VM is deleted."""
     web = Web(replicas=replicas, update=quick(), repair={"graceMinutes": 2})
     web.region.make_unhealthy(zone="2")
@@ -196,7 +196,7 @@ def test_only_one_vm_tries_a_template_in_a_zone_that_has_failed(replicas: int) -
         {"update": quick(maxSurge=0, maxUnavailable=1)},
     ],
 )
-def test_a_good_template_is_not_rolled_back_for_an_unhealthy_zone(spec: Any) -> None:
+def test_unhealthy_zone_causes_no_rollback(spec: Any) -> None:
     """A new VM that fails in a zone whose old VMs are unhealthy is tried in another zone, and the rollout ends."""
     web = Web(**spec)
     web.missing = 2
@@ -208,7 +208,7 @@ def test_a_good_template_is_not_rolled_back_for_an_unhealthy_zone(spec: Any) -> 
     assert set(web.images) == {NEW}
 
 
-def test_a_bad_template_is_rolled_back_although_it_first_replaced_an_unhealthy_vm() -> None:
+def test_bad_template_fails_its_second_try() -> None:
     """The second try is made in another zone, and its failure counts."""
     web = Web(update=quick())
     web.missing = 1
@@ -221,7 +221,7 @@ def test_a_bad_template_is_rolled_back_although_it_first_replaced_an_unhealthy_v
     assert web.zones == Counter("123")
 
 
-def test_no_vm_is_marked_for_a_move_while_failed_creations_stop_all_creations() -> None:
+def test_no_move_while_creations_are_stopped() -> None:
     """A VM stays unmarked in an excluded zone if locked failures keep its substitute from being created."""
     web = Web()
     web.fill("1", "2", "3")
