@@ -96,7 +96,7 @@ def test_voter_in_full_zone_is_kept() -> None:
     assert web.images == {NEW: 3}
 
 
-def test_a_successor_may_go_elsewhere_within_max_skew() -> None:
+def test_successor_may_move_within_max_skew() -> None:
     """With maxSkew 2, one VM of a full zone is replaced in another zone, and the second is kept."""
     web = Web(replicas=6, update=quick(), placement={**THREE_ZONES, "maxSkew": 2})
     web.fill("2")
