@@ -76,7 +76,7 @@ def _too_few(others: Ledger, proposal: Proposal) -> str:
 
 
 def _majority_at_risk(context: PlanningContext, member: Member) -> str:
-    voters = open_ledger(context, context.by_phase.active).voters
+    voters = open_ledger(context, context.by_phase.active).voting_group
     names = {voter.name for voter in (*context.by_phase.active, *context.by_phase.outside)}
     if voters is None or member.name not in names:
         return ""

@@ -45,7 +45,7 @@ class Ledger:
         wanted: How many VMs should be available.
         counts: How many are.
         sizes: How many VMs each pool has, with those that the plan creates.
-        voters: The voting group; None without ``quorum``.
+        voting_group: The voters; None without ``quorum``.
         keepers: The rules with which features keep VMs in a scale-in.
         promises: The VMs by pool and domain, in a scale-in that has to keep the quorum or ``spare: Zone``.
         admitted: The proposals so far, by VM name.
@@ -63,7 +63,7 @@ class Ledger:
     wanted: Mapping[str | None, int]
     counts: ServingCounts
     sizes: Counter[str]
-    voters: VotingGroup | None = None
+    voting_group: VotingGroup | None = None
     keepers: tuple[DeletionGuard, ...] = ()
     promises: KeptPromises | None = None
     admitted: Mapping[str, Proposal] = field(default_factory=dict)
@@ -100,7 +100,9 @@ class Ledger:
             inferred=inferred,
             sizes=sizes,
             counts=self.counts.without(member),
-            voters=self.voters.without(member) if self.voters and is_voter else self.voters,
+            voting_group=self.voting_group.without(member)
+            if self.voting_group and is_voter
+            else self.voting_group,
             keepers=tuple(keeper.without(member) for keeper in self.keepers),
             promises=self.promises.without(member) if self.promises and pool else self.promises,
             out_of_service=self.out_of_service + (member,) * self._is_a_change(proposal),
@@ -116,7 +118,7 @@ class Ledger:
         has_served = self.counts.serving.get(name) is not Answer.NO or (
             record.drained_at is not None and proposal.reason not in REPAIRS
         )
-        return has_served or self.voters is not None
+        return has_served or self.voting_group is not None
 
 
 def open_ledger(context: PlanningContext, members: Sequence[Member] = ()) -> Ledger:

@@ -114,7 +114,7 @@ def _kept_by_feature(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 def _majority(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """The healthy voters that remain are a majority."""
-    voters = ledger.voters
+    voters = ledger.voting_group
     if voters is None:
         return None
     is_work = bool(proposal.kind & WORK)
@@ -181,10 +181,10 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 def _one_voter(ledger: Ledger, _: Proposal) -> Blocked | None:
     """Only one voter changes at a time, whether it is available or not. Of the victims of a scale-in, a pass takes only the first."""
-    if ledger.voters is None:
+    if ledger.voting_group is None:
         return None
-    if ledger.voters.changing or not ledger.out_of_service:
-        return ledger.voters.other_change()
+    if ledger.voting_group.changing or not ledger.out_of_service:
+        return ledger.voting_group.other_change()
     words = (
         f"{ledger.out_of_service[0].name} is being changed, and only one voter may change at a time"
     )
@@ -209,7 +209,7 @@ def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """While a scale-in drains or deletes a voter, no work on another one that may vote begins."""
     context = ledger.context
-    if ledger.voters is None or context.health[proposal.member.name] is Answer.NO:
+    if ledger.voting_group is None or context.health[proposal.member.name] is Answer.NO:
         return None
     names = [name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN]
     records = filter(None, map(context.disruption_records.get, names))
