@@ -20,6 +20,7 @@ The order of the steps makes a crash at any point harmless:
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from controller.core import guard
@@ -126,9 +127,11 @@ def _tag_steps(plan: Plan) -> tuple[list[Tag], list[Tag]]:
     return urgent, copies
 
 
-async def change_tags(work: ExecutionContext, progress: Progress, steps: Sequence[Tag]) -> Progress:
-    """Change tags of VMs. Tags of the scale set are changed in ``scale_set_writes``."""
-    for step in steps:
+async def change_tags(
+    work: ExecutionContext, progress: Progress, steps: Sequence[Tag] | None = None
+) -> Progress:
+    """Change tags of VMs, by default all of the plan. Tags of the scale set are changed in ``scale_set_writes``."""
+    for step in chain(*_tag_steps(work.plan)) if steps is None else steps:
         if progress.stopped:
             sentence = "not sent: the pass was stopped earlier"
             progress = progress.with_outcomes(not_sent(Verb.TAG, step.instance, sentence))
