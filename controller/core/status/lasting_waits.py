@@ -17,6 +17,7 @@ from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
+from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.rollout_notes import WAITING
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
+    from controller.core.model.observed import Member, UnavailableOffering
     from controller.core.model.steps import Plan
 
 _FOR_PROMISES = frozenset({Prevented.PROMISE})
@@ -42,9 +43,11 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     waits = list(_waits(plan))
     if not waits or _is_explained(plan):
         return None
-    if _is_in_progress(plan):
-        return context.memory.lasting_wait if _only_tries_again(context, plan) else None
     missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
+    if _is_in_progress(plan):
+        if not _only_tries_again(context, plan):
+            return None
+        return context.memory.lasting_wait or _with_cause(context, plan, waits, missing)
     if any(end > context.now for end in _ends(context, plan, missing)):
         return None
     return _with_cause(context, plan, waits, missing)
@@ -93,9 +96,9 @@ def _is_in_progress(plan: Plan) -> bool:
 
 def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
-    if not (
-        context.memory.lasting_wait and (context.memory.unavailable or context.memory.half_open)
-    ):
+    memory = context.memory
+    was_refused = memory.lasting_wait and (memory.unavailable or memory.half_open)
+    if not (was_refused or (memory.is_first_pass and _earlier_refusal(context, plan))):
         return False
     recently = context.now - PROGRESS_DEADLINE
     has_new_vm = any(
@@ -107,6 +110,23 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     )
     in_flight = any(work.is_in_flight for work in plan.disruptions)
     return only_creates and not (has_new_vm or in_flight)
+
+
+def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
+    """Say how Azure has refused the creations before, as far as a new process can see; empty if it has not."""
+    long_ago = context.now - PROGRESS_DEADLINE
+    for member in context.by_phase.failed:
+        failure, created = member.instance.failure, member.instance.created_at
+        if failure and created and created < long_ago and member.name in plan.victims:
+            return f"the creation of {member.name} has failed: {failure.code}"
+    repeated = [refusal for refusal in context.memory.half_open if refusal.failures > 1]
+    is_retry = (any(_tries(step, refusal) for refusal in repeated) for step in plan.creates)
+    return f"Azure keeps refusing it: {repeated[0].code}" if plan.creates and all(is_retry) else ""
+
+
+def _tries(step: Create, refusal: UnavailableOffering) -> bool:
+    is_in_place = refusal.zone in {None, place_of(step.zone, step.fault_domain)}
+    return is_in_place and refusal.size.lower() == step.size.lower()
 
 
 def _is_explained(plan: Plan) -> bool:
@@ -167,6 +187,8 @@ def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> 
         yield f"not available: {names} ({cause}); start, repair or replace what is missing"
     if refusal := next((blocked for blocked in plan.obstacles if blocked.instance is None), None):
         yield f"no VM can be created: {refusal.detail}"
+    elif earlier := _earlier_refusal(context, plan):
+        yield f"no VM can be created: {earlier}"
 
 
 def _with_name(wait: Blocked) -> str:

@@ -182,6 +182,28 @@ def test_attempts_do_not_end_a_stall(zones: list[str]) -> None:
     assert web.images[NEW] == 1
 
 
+@pytest.mark.parametrize("minutes", [15, 70])
+@pytest.mark.parametrize("zones", [["1"], ["1", "2", "3"]])
+def test_single_runs_see_a_stall(zones: list[str], minutes: int) -> None:
+    """Runs without memory, each of which tries a refused creation again, report the stall until there is capacity."""
+    web = RunningFleet(placement={"zones": zones}, update=quick())
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(image=NEW)
+
+    def stalled_in(runs: int) -> list[str | None]:
+        reasons = []
+        for _ in range(runs):
+            web.skip(minutes)
+            web.new_process()
+            web.one_pass()
+            reasons.append(web.stalled)
+        return reasons
+
+    assert all(stalled_in(8)[2:])
+    web.scenario(capacity=())
+    assert stalled_in(7)[-1] is None
+
+
 def test_successors_that_fail_after_a_while() -> None:
     """Two VMs whose successors serve for half an hour each share one count, and repair stops for both."""
     web = RunningFleet(replicas=9, repair=REPLACE)

@@ -59,9 +59,7 @@ def test_rollout_does_not_crowd_one_zone(spec: Any) -> None:
 
 @pytest.mark.parametrize("update", [{"maxSurge": 0}, {"maxSurge": 1}])
 @pytest.mark.parametrize("room", [0, 2])
-def test_late_successor_is_not_relaxed(
-    update: Any, room: int
-) -> None:
+def test_late_successor_is_not_relaxed(update: Any, room: int) -> None:
     """With maxUnavailable, each successor returns to a zone that lacks a VM, also if every pass is made by a new process."""
     web = Web(replicas=6, update=quick(maxUnavailable=1, **update))
     web.fill("1", "3", room=room, minutes=30)
