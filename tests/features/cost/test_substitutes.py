@@ -186,7 +186,7 @@ def test_two_successors(prices: Prices | None) -> None:
     assert web.names("delete") == [vm(3)] * bool(prices)
 
 
-def test_held_vm_in_a_zone_that_is_given_up() -> None:
+def test_held_vm_in_an_excluded_zone() -> None:
     """No other VM is deleted for the limit in place of a held one whose zone is excluded."""
     web = ShortFleet(repair=GROW)
     lost = web.with_substitute(6)

@@ -70,7 +70,7 @@ def test_other_vm_hangs_in_a_rollout() -> None:
 
 
 @pytest.mark.parametrize("is_suspended", [False, True])
-def test_guard_keeps_the_job_until_repair_is_due(is_suspended: bool) -> None:
+def test_job_is_kept_until_repair(is_suspended: bool) -> None:
     """The guard lets a scale-in end the job of an unhealthy VM only after the grace period, and not while repair is suspended."""
     web, name = closed_for("scale-in")
     if is_suspended:
