@@ -74,16 +74,14 @@ def with_started(context: PlanningContext, draft: PlanDraft) -> PlanningContext:
 def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
     """Start VMs for the pools that lack some."""
     context, draft = warm_draft.context, warm_draft.draft
-    # A VM and its successor take one place. Otherwise a new VM would be created for the second.
-    succeeded = {
-        vm.instance.tags.get(REPLACES) for vm in active
-    } & context.decisions.replacing.keys()
-    staying = [member for member in active if member.name not in succeeded]
     for pool in context.fleet.pools:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
-        present = context.members_of(pool, (*staying, *context.unclaimed))
         available = [vm for vm in warm_draft.of_pool(pool) if _is_available(warm_draft, pool, vm)]
+        # A VM and its successor take one place, also if the successor is deallocated. Otherwise a second one would be created.
+        succeeded = {_replaced_by(context, vm) for vm in (*active, *available)}
+        staying = [member for member in active if member.name not in succeeded]
+        present = context.members_of(pool, (*staying, *context.unclaimed))
         for member in _chosen(warm_draft, pool, available, present):
             if _is_affordable(warm_draft, pool, member, active):
                 _bring_in(warm_draft, member)
@@ -92,6 +90,12 @@ def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
             for member in _in_place_of_new(larger, pool, available, [*active, *draft.started]):
                 if _is_affordable(warm_draft, pool, member, active):
                     _bring_in(warm_draft, member)
+
+
+def _replaced_by(context: PlanningContext, successor: Member) -> str | None:
+    """Return the VM in whose place this one was created, if it is being replaced now."""
+    name = successor.instance.tags.get(REPLACES)
+    return name if name in context.decisions.replacing else None
 
 
 def _is_affordable(
@@ -195,13 +199,14 @@ def _chosen(
     priorities = Counter(one.instance.priority for one in present)
     targets = spot_mix.targets(pool.spot, pool.count)
 
-    def rank(one: Member) -> tuple[bool, bool, float, str]:
+    def rank(one: Member) -> tuple[bool, bool, bool, float, str]:
         priority, share = (
             one.instance.priority,
             _share(context, domains, context.topology.domain_of(one)),
         )
         return (
             not _is_on_its_way(warm_draft, one),
+            _replaced_by(context, one) is None,
             priorities[priority] >= targets[priority],
             share,
             one.name,

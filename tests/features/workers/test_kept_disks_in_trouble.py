@@ -55,6 +55,7 @@ def test_night_begins_during_a_replacement() -> None:
     assert (web.deallocated >= ALL, web.serving, web.sent("delete")) == (True, set(), [])
     web.edit(autoscale=rules())
     web.until(lambda: web.last.converged and web.images == {NEW: 3})
+    assert len(web.sent("create")) == 3
 
 
 def test_named_vm_is_deleted_at_night() -> None:
