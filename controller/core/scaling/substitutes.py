@@ -48,7 +48,8 @@ def guards(context: PlanningContext, active: Sequence[Member]) -> tuple[KeptBesi
 def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
     """Return the VMs that share their place with another one, each with the name of the one that stays.
 
-    That is the original VM, else its successor, else its substitute; but none in a zone that the spec has given up.
+    That is the original VM, else its successor, else its substitute. A substitute is preferred to VMs in a zone that the spec
+    has given up. A successor is not: only the replacement deletes its VM, within its windows and its budget.
     """
     by_name = {vm.name: vm for vm in members}
     sharing: dict[str, list[Member]] = {}
@@ -59,7 +60,9 @@ def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping
     excluded = context.fleet.placement.excluded
     found: dict[str, str] = {}
     for group in sharing.values():
-        stays, *others = sorted(group, key=lambda vm: vm.instance.zone in excluded)
+        has_substitute = any(SUBSTITUTE_FOR in vm.instance.tags for vm in group)
+        given_up = excluded if has_substitute else frozenset()
+        stays, *others = sorted(group, key=lambda vm: vm.instance.zone in given_up)
         found |= {vm.name: stays.name for vm in others}
     return found
 
@@ -77,7 +80,8 @@ def _kept(
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)
     named = {name.lower() for name in context.fleet.scale_in.remove}
     for member in members:
-        is_given_up = member.instance.zone in context.fleet.placement.excluded
+        is_excluded = member.instance.zone in context.fleet.placement.excluded
+        is_given_up = is_excluded and member.name not in doubles.values()
         is_double = member.name in doubles and not is_off_on_purpose(context, member)
         if not (is_double or is_given_up or member.name.lower() in named):
             yield member.name, blocker
