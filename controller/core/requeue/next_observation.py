@@ -8,6 +8,8 @@ from controller.core.cleanup import fleet_deletion
 from controller.core.disruption.spot_notices import is_urgent
 from controller.core.model.availability import is_being_stopped
 from controller.core.model.disruptions import Stage
+from controller.core.model.roles import ended_serials
+from controller.core.model.tags import QUARANTINE, WARM
 from controller.core.rollout import advance, steps
 
 if TYPE_CHECKING:
@@ -21,7 +23,7 @@ EVICTION_SECONDS = 2
 """Wait until a VM that is about to be evicted has a successor and is drained."""
 
 SETTLING_SECONDS = 15
-"""Wait while VMs or the scale set are being created or deleted, and the shortest other wait."""
+"""Wait while VMs or the scale set are being created or deleted, or VMs change their roles, and the shortest other wait."""
 
 STOPPING_SECONDS = 90
 """Wait while a Spot VM is being deallocated or changed: if it is only resized, it runs again after a minute."""
@@ -74,7 +76,9 @@ def _is_settling(context: PlanningContext, draft: PlanDraft) -> bool:
     )
     is_deleting = bool(by_phase.deleting) or fleet_deletion.is_set_deleting(context)
     awaits_serials = not serials.closed and (not serials.all_listed or serials.can_close)
-    return is_starting or is_deleting or awaits_serials
+    # The change of a role ends when an observation shows the list of the scale set without the VM's last entry.
+    ends_role = bool(draft.records.keys() & {WARM, QUARANTINE} and ended_serials(context.observed))
+    return is_starting or is_deleting or awaits_serials or ends_role
 
 
 def _is_stopping(context: PlanningContext) -> bool:
