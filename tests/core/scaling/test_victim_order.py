@@ -18,6 +18,7 @@ from tests.harness.builders import (
     D2AS,
     D2S,
     NOW,
+    TEMPLATE,
     a_fleet,
     a_lock,
     a_member,
@@ -161,15 +162,22 @@ def test_spread_first_ignores_health(replicas: int, victims: tuple[str, ...]) ->
     assert made.victims[:1] == victims
 
 
-def test_degraded_vm_is_deleted_first_in_zone() -> None:
-    """Of the VMs in the fullest zone, the one with a failed extension is deleted."""
-    broken = Extension("app", ProvisioningState.FAILED)
-    members = [*members_in({"1": 2, "2": 1, "3": 1}), a_member(9, "1", extensions=(broken,))]
-    made = shrunk(members, 4, placement=Placement(zones=("1", "2", "3")))
-    assert reasons(made) == {
-        "web-000009": "zone 1 has the most VMs (3; others 1 and 1); "
-        "web-000009 is degraded: its last operation or an extension failed"
-    }
+@pytest.mark.parametrize(
+    ("failed", "victim", "why"),
+    [
+        ("app", "web-000009", "is degraded: its last operation or an extension failed"),
+        ("scanner", "web-000001", "is the first by name"),
+    ],
+)
+def test_degraded_vm_is_deleted_first_in_zone(failed: str, victim: str, why: str) -> None:
+    """Of the VMs in the fullest zone, the one with a failed extension is deleted, if the template has that extension."""
+    states = {"app": ProvisioningState.SUCCEEDED, failed: ProvisioningState.FAILED}
+    shown = tuple(Extension(name, state) for name, state in states.items())
+    members = [*members_in({"1": 2, "2": 1, "3": 1}), a_member(9, "1", extensions=shown)]
+    document = {**TEMPLATE.document, "extensions": [{"name": "app", "properties": {}}]}
+    pool = a_pool(4, template=replace(TEMPLATE, document=document))
+    made = shrunk(members, 4, placement=Placement(zones=("1", "2", "3")), pools=(pool,))
+    assert reasons(made) == {victim: f"zone 1 has the most VMs (3; others 1 and 1); {victim} {why}"}
 
 
 @pytest.mark.parametrize(("replicas", "regular"), [(3, 2), (2, 2), (1, 1)])

@@ -22,7 +22,7 @@ from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.errors import Forbidden
 from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
-from tests.features.waves.test_quarantine import _quarantine
+from tests.features.waves.test_quarantine import request_quarantine
 from tests.harness import running_fleet as running
 from tests.harness.builders import NOW
 
@@ -177,7 +177,7 @@ def test_quarantine_and_lost_vm() -> None:
     """Other fleets count a VM in quarantine in addition to the part of a lost VM."""
     web = PricedFleet(9)
     web.missing = 1
-    _quarantine(web, running.vm(1), hours=2)
+    request_quarantine(web, running.vm(1), hours=2)
     web.until(lambda: web.last.observed.quarantined and web.last.converged, 20)
     web.lose(running.vm(2))
     assert usage_of(PRICES, web.fleet, web.preview().observed).amount == 4

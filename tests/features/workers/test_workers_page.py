@@ -62,7 +62,9 @@ def test_example(tmp_path: Path) -> None:
             file.write(fields)
 
     async def story(setup: ServiceSetup) -> None:
-        await setup.until(lambda: setup.converged("web"))
+        # A worker is available only when the metric shows it.
+        await publish_for(setup, 9, lambda: setup.converged("web"), jobs={vm(1): 1, vm(2): 1})
+        assert setup.converged("web")
         spec(1)
         setup.service.rescan()
         closed, registered = tmp_path / "closed" / vm(2), tmp_path / "runners" / vm(2)
