@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import causes, hung, progress, rebalance
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
+from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
 from controller.core.model.reasons import Reason
@@ -117,8 +118,9 @@ def _unknown(
         if not (found.since and found.is_unconfirmed) or member.adopted:
             continue
         serial = serial_of(member.name) or 0
-        is_news = context.memory.is_first_pass or found.is_overdue(context.now)
-        if serial in stored or is_news:
+        # An ordinary start costs no write: the next process knows its deadline, too.
+        is_news = context.memory.is_first_pass and not is_ordinary_start(context, member)
+        if serial in stored or is_news or found.is_overdue(context.now):
             times.append((stored.get(serial) or tag_values.next_minute(found.since), serial))
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
 

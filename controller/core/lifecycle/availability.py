@@ -105,6 +105,13 @@ def of_members(context: PlanningContext) -> dict[str, Availability]:
     }
 
 
+def is_ordinary_start(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is starting within the progress deadline after its creation or restart."""
+    deadline = progress_deadline(context.fleet)
+    is_in_time = any(context.now < start + deadline for start in _starts(context, member))
+    return is_in_time and context.availability[member.name].is_starting
+
+
 def first_boot_ends(context: PlanningContext, pool: Pool, member: Member) -> datetime | None:
     """Return until when a VM counts as starting for the warm pool, because nothing reports the end of its first boot.
 
