@@ -87,7 +87,13 @@ def after_pass(
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
     written = _finished(written, plan)
-    return written if written != dict(found) else None
+    return written if _in_force(written, now) != _in_force(found, now) else None
+
+
+def _in_force(found: Mapping[str, str], now: datetime) -> dict[str, str]:
+    """Return tags without the entries that nothing reads any more. Removing these is not worth a write of its own."""
+    value = young_spot.without_expired(found.get(tags.UNAVAILABLE_SIZES, ""), now)
+    return {**found, tags.UNAVAILABLE_SIZES: value}
 
 
 def with_tombstone(

@@ -107,6 +107,15 @@ def tag_value(memory: Memory) -> str:
     return value
 
 
+def without_expired(value: str, now: datetime) -> str:
+    """Return a value of ``evenkeel-scarcity`` without the VMs that are no longer young."""
+
+    def is_expired(entry: str) -> bool:
+        return any(now - vm.created_at > offerings.EARLY_EVICTION for vm in _decode(entry))
+
+    return ",".join(entry for entry in value.split(",") if not is_expired(entry))
+
+
 def _decode(value: str) -> Iterator[YoungSpotVm]:
     for entry in filter(None, map(_ENTRY.fullmatch, value.split(","))):
         yield YoungSpotVm(

@@ -51,11 +51,14 @@ def test_scale_in_is_no_eviction(remembers: bool) -> None:
 
 
 def test_old_vm_may_disappear() -> None:
-    """After their first hour, VMs leave the tag, and their eviction is no failure."""
+    """After their first hour, VMs cost no write of the tag, and their eviction is no failure, also for a new process."""
     web = _spot_fleet()
+    young = web.tags[tags.UNAVAILABLE_SIZES]
     web.skip(61)
     web.run(1)
-    assert tags.UNAVAILABLE_SIZES not in web.tags
+    assert web.tags[tags.UNAVAILABLE_SIZES] == young
     web.evict(min(web.vms))
+    web.new_process()
     web.run(3)
     assert _evictions(web) == []
+    assert not set(young.split(",")) & set(web.tags[tags.UNAVAILABLE_SIZES].split(","))
