@@ -19,6 +19,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
+from controller.core.model.steps import Tag
 from controller.engine.execute.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -173,10 +174,15 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
     operated = {step.instance for step in plan.operations}
     installed = started.get(Verb.OPERATE, set()) - operated
     installing = (installed | set(plan.installing)) - deleting
+    copies = {
+        step.instance
+        for step in plan.steps
+        if isinstance(step, Tag) and step.reason is Reason.RECORD_COPIED
+    }
     texts = (
         (creating, "creating {}", "VM"),
         (deleting, "deleting {}", "VM"),
-        (started.get(Verb.TAG, set()), "tagging {}", "VM"),
+        (started.get(Verb.TAG, set()) - copies, "tagging {}", "VM"),
         (installing, "installing extensions on {}", "VM"),
         (started.get(Verb.SWEEP, set()), "cleaning up {}", "orphaned resource"),
     )

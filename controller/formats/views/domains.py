@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import out_of_service
 from controller.core.model.availability import (
+    AVAILABLE,
     Phase,
     classify,
     is_surely_off,
@@ -183,6 +184,7 @@ def _kind_of(
         return VmKind.HELD
     if phase is Phase.CREATING:
         return NEW_KINDS[member.instance.priority]
-    if phase is not Phase.RUNNING or member.name in plan.not_available:
+    # Every VM starts, so that is not drawn as a problem.
+    if phase is not Phase.RUNNING or plan.not_available.get(member.name, AVAILABLE).is_unknown:
         return VmKind.NOT_READY
     return VmKind.SPOT if member.instance.priority is Priority.SPOT else VmKind.REGULAR
