@@ -89,11 +89,15 @@ def quota_of(catalog: Catalog, fleets: Iterable[tuple[Fleet, Mapping[str, int]]]
     return +needed
 
 
-def is_contested(catalog: Catalog, fleet: Fleet, others: Iterable[Fleet]) -> bool:
-    """Whether a quota of a fleet is so short that the successors of other fleets could matter."""
+def most_kept(catalog: Catalog, fleet: Fleet) -> Counter[str]:
+    """Return the most vCPUs by quota that a fleet can keep for its successors."""
+    return quota_of(catalog, [(fleet, most_awaited(fleet))])
+
+
+def is_contested(catalog: Catalog, fleet: Fleet, theirs: Counter[str]) -> bool:
+    """Whether a quota of a fleet is so short that it could matter if other fleets kept ``theirs`` of it."""
     wanted = {pool.name: pool.count + budget_of(fleet, pool).surge for pool in fleet.pools}
     own = quota_of(catalog, [(fleet, wanted)])
-    theirs = quota_of(catalog, ((other, most_awaited(other)) for other in others))
     return any(
         quota.used + own[name] + theirs[name] > quota.limit
         for name, quota in catalog.quotas.items()

@@ -12,17 +12,17 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.engine.observe.observation import FleetObservation
     from controller.engine.pass_context import PassContext
-    from controller.spec.values import Fleet
 
 
 def needs_kept_quota(context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
     """Whether the plan creates or replaces VMs under a quota that may be short."""
     observed = observation.observed
-    if observed.catalog is None or not (planned.creates or planned.disruptions):
+    has_work = planned.creates or planned.disruptions
+    if context.others is None or observed.catalog is None or not has_work:
         return False
-    others = _neighbours(context, observation.fleet)
+    theirs = context.others.most_kept_quota(observation.fleet, observed.catalog)
     fleet = with_counts(observation.fleet, observed)
-    return bool(others) and kept_quota.is_contested(observed.catalog, fleet, others)
+    return bool(theirs) and kept_quota.is_contested(observed.catalog, fleet, theirs)
 
 
 async def read_kept_quota(
@@ -32,24 +32,10 @@ async def read_kept_quota(
     fleet, observed = observation.fleet, observation.observed
     if context.others is None or observed.catalog is None:
         return observation
-    awaited = await context.others.awaited_successors(_neighbours(context, fleet))
+    awaited = await context.others.awaited_successors(fleet)
     theirs = kept_quota.quota_of(observed.catalog, awaited)
     if not theirs:
         return observation
     own = kept_quota.quota_of(observed.catalog, [(fleet, kept_quota.awaited(fleet, observed))])
     catalog = kept_quota.without_kept(observed.catalog, own, theirs)
     return replace(observation, observed=replace(observed, catalog=catalog))
-
-
-def _neighbours(context: PassContext, fleet: Fleet) -> list[Fleet]:
-    """Return the other fleets with the same quotas."""
-    known = (sourced.fleet for sourced in context.others.fleets()) if context.others else ()
-    return [
-        other
-        for other in known
-        if _scope(other) == _scope(fleet) and other.ref.id.lower() != fleet.ref.id.lower()
-    ]
-
-
-def _scope(fleet: Fleet) -> tuple[str, str]:
-    return fleet.ref.subscription.lower(), fleet.ref.location.lower()

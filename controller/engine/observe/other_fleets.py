@@ -22,14 +22,14 @@ from controller.engine.middleware.retry_after import RetryAfterMiddleware, Retry
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.engine.system.clock import Clock
     from controller.spec.values import Fleet
-    from providers.base import Provider
+    from providers.base import Catalog, Provider, SizeFacts
 
 VALID_FOR = timedelta(minutes=10)
 """How long an observation of another fleet is used. Idle fleets are observed every few minutes, or summaries show their changes."""
@@ -77,6 +77,16 @@ class _Counted:
         return self.fleet is fleet and self.observed is observed and is_recent
 
 
+@dataclass(frozen=True, slots=True)
+class _MostKept:
+    """The most vCPUs that the fleets with the same quotas can keep, by their key and in total, and what that was computed from."""
+
+    known: tuple[SourcedFleet, ...]
+    sizes: Mapping[str, SizeFacts]
+    by_fleet: Mapping[str, Counter[str]]
+    total: Counter[str]
+
+
 @dataclass(slots=True)
 class OtherFleets:
     """All fleets of this process. ``fleets`` returns their present specs.
@@ -96,6 +106,7 @@ class OtherFleets:
     _unreadable: dict[str, _Unreadable] = field(default_factory=dict)
     _counted: dict[str, _Counted] = field(default_factory=dict)
     _awaited: dict[str, tuple[datetime, Counter[str]]] = field(default_factory=dict)
+    _most_kept: dict[tuple[str, str], _MostKept] = field(default_factory=dict)
 
     def add(self, fleet: Fleet, observed: Observed) -> None:
         """Add the observation of a pass."""
@@ -108,10 +119,29 @@ class OtherFleets:
         awaited = kept_quota.awaited(fleet, observed, plan)
         self._awaited[fleet.ref.id.lower()] = observed.observed_at, awaited
 
-    async def awaited_successors(self, fleets: Sequence[Fleet]) -> list[tuple[Fleet, Counter[str]]]:
-        """Count the successors that each pool of these fleets waits for, without fleets that cannot be read."""
+    def most_kept_quota(self, fleet: Fleet, catalog: Catalog) -> Counter[str]:
+        """Return the most vCPUs by quota that the other fleets can keep. Every fleet asks, so the sum is computed once."""
+        known, scope = tuple(self.fleets()), _quota_scope(fleet)
+        kept = self._most_kept.get(scope)
+        if kept is None or (kept.known, kept.sizes) != (known, catalog.sizes):
+            by_fleet = {
+                sourced.fleet.ref.id.lower(): kept_quota.most_kept(catalog, sourced.fleet)
+                for sourced in known
+                if _quota_scope(sourced.fleet) == scope
+            }
+            total = sum(by_fleet.values(), Counter[str]())
+            kept = self._most_kept[scope] = _MostKept(known, catalog.sizes, by_fleet, total)
+        return kept.total - kept.by_fleet.get(fleet.ref.id.lower(), Counter())
+
+    async def awaited_successors(self, asking: Fleet) -> list[tuple[Fleet, Counter[str]]]:
+        """Count the successors that each pool of the other fleets with the same quotas waits for, if they can be read."""
+        key, scope = asking.ref.id.lower(), _quota_scope(asking)
+
+        def is_neighbour(fleet: Fleet) -> bool:
+            return _quota_scope(fleet) == scope and fleet.ref.id.lower() != key
+
         found = []
-        for fleet, observed in await self.observations_of(fleets):
+        for fleet, observed in await self.observations(is_neighbour):
             planned_at, awaited = self._awaited.get(fleet.ref.id.lower(), (None, Counter()))
             is_planned = planned_at == observed.observed_at
             found.append((fleet, awaited if is_planned else kept_quota.awaited(fleet, observed)))
@@ -199,6 +229,10 @@ def fleets_of_command(fleets: Iterable[Fleet], provider: Provider, clock: Clock)
 
 def _is_valid(observed: Observed, now: datetime) -> bool:
     return timedelta(0) <= now - observed.observed_at <= VALID_FOR
+
+
+def _quota_scope(fleet: Fleet) -> tuple[str, str]:
+    return fleet.ref.subscription.lower(), fleet.ref.location.lower()
 
 
 def _groups(one: SourcedFleet) -> frozenset[str]:
