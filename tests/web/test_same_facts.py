@@ -16,7 +16,6 @@ from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import plan_text
 from controller.cli.output.progress import activity
 from controller.cli.output.screen import Screen
-from controller.core.context.planning_context import build_context
 from controller.core.disruption import disruption_records
 from controller.core.disruption.causes import CAUSES
 from controller.core.model import tags
@@ -24,6 +23,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import Notices, NoticeType
+from controller.core.plan import observe_context
 from controller.core.rollout.control import Command, after_command
 from controller.engine.daemon.pass_events import events_of
 from controller.engine.setup.replay import replay
@@ -70,7 +70,7 @@ def one_pass(life: Lifecycle) -> None:
 
 def control(life: Lifecycle, command: Command) -> None:
     observed = life.view.observed_fleet.observed
-    context = build_context(life.fleet, observed, life.reports[-1].memory, observed.observed_at)
+    context = observe_context(life.fleet, observed, life.reports[-1].memory, observed.observed_at)
     life.set_tags({tags.ROLLOUT: after_command(context, command)})
 
 

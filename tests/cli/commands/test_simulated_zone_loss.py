@@ -104,13 +104,13 @@ def test_scale_edits_the_replicas(shell: Shell) -> None:
     assert "replicas: 5" in (shell.folder / spec).read_text(encoding="utf-8")
 
 
-def test_override_sets_the_total(shell: Shell) -> None:
-    """An override says that it includes the spare VMs, and names the replicas as the spec has them."""
+def test_override_gets_spare_vms(shell: Shell) -> None:
+    """An override says how many spare VMs are added to it, and names the replicas as the spec has them."""
     spec, state = _spec(shell, "spare: Zone"), ("--state", "region.json")
     shell.run("reconcile", spec, *state)
     ran = shell.run("scale", "web", "--specs", spec, *state, "--replicas", "6", "--for", "1h")
     said = " ".join(ran.out.split())
-    assert "no spare VMs are added" in said, ran.err
+    assert "spare: Zone adds 3 VMs to these" in said, ran.err
     assert "the spec's replicas (3 and 2 spare) apply again" in said
 
 

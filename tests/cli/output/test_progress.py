@@ -16,6 +16,8 @@ import pytest
 from controller.cli.output.progress import FleetProgress, LineProgress
 from controller.cli.output.screen import Screen
 from controller.cli.output.zone_picture import DomainRow, Letter
+from controller.core import plan as planner
+from controller.core.model.observed import Memory
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.status.status import compute_status
 from controller.engine.execute.outcome import Verb, accepted, refused
@@ -72,7 +74,7 @@ def test_created_vms_are_not_ready() -> None:
     progress, lines = _progress()
     creating = ProvisioningState.CREATING
     observed = example_plans.observed(example_plans.member(1, state=creating))
-    plan = replace(_PLAN, creating=("web-000001",))
+    plan = planner.plan(example_plans.fleet(1), observed, Memory(), example_plans.NOON)
     status = compute_status(example_plans.fleet(1), observed, plan)
     progress.note(_after(0, replace(_REPORT, observed=observed, plan=plan, status=status)))
     assert lines == ["    0s  web  0/1  1 r  2 ·  3 ·  creating 1 VM"]

@@ -141,7 +141,6 @@ def _unmarked(one: OrphanedResource) -> OrphanedResource:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (_used, "uses it"),
         (_reattached, "web-000001 exists"),
         (_with_hold, "held by ana"),
         (_unmarked, "for 30 minutes"),
@@ -150,7 +149,7 @@ def _unmarked(one: OrphanedResource) -> OrphanedResource:
 def test_last_check_keeps_a_resource(
     change: Callable[[OrphanedResource], OrphanedResource], words: str
 ) -> None:
-    """A resource that is in use, held or unmarked right before its deletion is kept, with a reason."""
+    """A resource whose VM exists, or that is held or unmarked right before its deletion is kept, with a reason."""
 
     def alter(snapshot: ScaleSetSnapshot, _named: bool) -> ScaleSetSnapshot:
         shown = snapshot.orphans
@@ -161,6 +160,19 @@ def test_last_check_keeps_a_resource(
     assert [one.accepted for one in done.outcomes] == [False]
     assert words in done.outcomes[0].sentence
     assert len(orphans_in(provider)) == 4
+
+
+def test_last_check_unmarks_a_used_resource() -> None:
+    """A resource that is in use right before its deletion is kept, and loses its mark."""
+
+    def use(snapshot: ScaleSetSnapshot, _named: bool) -> ScaleSetSnapshot:
+        shown = snapshot.orphans
+        return replace(snapshot, orphans=None if shown is None else tuple(map(_used, shown)))
+
+    provider = marked_and_due()
+    [outcome] = execute_plan(web(2), provider, AlteredProvider(provider, use)).outcomes
+    assert "was used again" in outcome.sentence
+    assert (len(orphans_in(provider)), marked_count(provider)) == (4, 3)
 
 
 def test_late_lock_keeps_a_resource() -> None:

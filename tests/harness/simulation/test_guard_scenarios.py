@@ -39,7 +39,8 @@ NOT_SIMULATED = {
 }
 """The simulation has no slots, admit hook, migration, NAT rules, waves, workers, prices or faults that last.
 
-The tests of these features show their reasons.
+The tests of these features show their reasons. Those of the last line have no scenario here: they are tested in
+``tests/features/lifecycle/test_lifecycle_progress.py``, and ``Promise`` also in ``test_promises.py`` beside it.
 """
 
 

@@ -56,7 +56,11 @@ async def _successor_fails(world: World) -> None:
 
 
 async def _restarts_are_forbidden(world: World) -> None:
-    world.actors.change_scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN),))
+    """Changes of tags are the same kind of call as restarts, so all of them are forbidden for a while."""
+    forbidden = CallFault(Call.OPERATE, CallFailure.FORBIDDEN, times=100)
+    world.actors.change_scenario(failures=(forbidden,))
+    await pass_time(120.0)
+    world.actors.change_scenario(failures=())
 
 
 async def _store_is_unreadable(world: World) -> None:
