@@ -70,8 +70,10 @@ def _with_cause(
         if causes
         else any(wait.reason in _FOR_WORK for wait in waits)
     )
-    if for_vms and not is_circle:
-        return replace(for_vms, detail="; ".join((_with_name(for_vms), *causes)))
+    if not is_circle:
+        # Work that waits for its turn behind a VM that is down waits for that VM.
+        wait = for_vms or replace(waits[0], reason=Prevented.AVAILABILITY)
+        return replace(wait, detail="; ".join((_with_name(wait), *causes)))
     first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
     words = "; ".join((*map(_with_name, first_of_each), *causes))
     return Blocked(Prevented.DEADLOCK, f"all work waits for other work of this fleet: {words}")

@@ -22,8 +22,9 @@ from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
     TemplateOutcome,
+    ZoneOutage,
 )
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -202,6 +203,22 @@ def test_single_runs_see_a_stall(zones: list[str], minutes: int) -> None:
     assert all(stalled_in(8)[2:])
     web.scenario(capacity=())
     assert stalled_in(7)[-1] is None
+
+
+def test_outage_is_no_deadlock() -> None:
+    """A rollout that waits behind a restarted VM whose zone has failed names that VM, and reports no circle."""
+    disks = [{"lun": 0, "sizeGiB": 64, "storageAccountType": "Premium_LRS"}]
+    web = RunningFleet(identity={}, template=template(dataDisks=disks), update=quick())
+    web.missing = 1
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("restart"))
+    web.scenario(zone_outages=(ZoneOutage(str(web.vms[vm(1)].zone)),))
+    web.run(30)
+    web.edit(image=NEW)
+    web.run(30)
+    wait = web.plan.lasting_wait
+    assert wait is not None
+    assert (wait.reason, f"not available: {vm(1)}" in wait.detail) == ("Availability", True)
 
 
 def test_successors_that_fail_after_a_while() -> None:
