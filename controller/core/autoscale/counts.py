@@ -124,9 +124,11 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     # If Evenkeel's other tags are there, a missing entry was not lost: the pool has had ``replicas`` so far.
     for pool in fleet.pools if observed.serials else ():
         if pool.autoscale and (size := existing[pool.name]):
-            stored.setdefault(
-                pool.name, PoolCount(State(size), size, basis=Basis.of_replicas(size))
-            )
+            known = stored.get(pool.name)
+            # The entry of an override for ``replicas`` says so itself.
+            if known is None or known.state.spec_replicas is not None:
+                known = known or PoolCount(State(size), size)
+                stored[pool.name] = replace(known, basis=Basis.of_replicas(known.count))
     found = {
         pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
         for pool in fleet.pools

@@ -183,6 +183,15 @@ def test_autoscale_in_place_of_replicas(*, restarts: bool) -> None:
     assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
 
 
+def test_autoscale_in_place_of_overridden_replicas() -> None:
+    """An override for the `replicas` before them does not let such rules pass without the approval."""
+    web = ScalingFleet(16, replicas=16)
+    web.scale(16, 5)
+    web.edit(replicas=None, autoscale=LOST_METRICS)
+    web.run(35)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+
+
 def test_override_while_an_edit_waits() -> None:
     """An override needs consent if its end would carry out an edit that waits for approval."""
     web = ScalingFleet(replicas=16)
