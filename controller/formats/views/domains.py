@@ -184,7 +184,8 @@ def _kind_of(
         return VmKind.HELD
     if phase is Phase.CREATING:
         return NEW_KINDS[member.instance.priority]
+    found = plan.not_available.get(member.name, AVAILABLE)
     # Every VM starts, so that is not drawn as a problem.
-    if phase is not Phase.RUNNING or plan.not_available.get(member.name, AVAILABLE).is_unknown:
+    if phase is not Phase.RUNNING or found.is_unknown or found.is_unavailable:
         return VmKind.NOT_READY
     return VmKind.SPOT if member.instance.priority is Priority.SPOT else VmKind.REGULAR

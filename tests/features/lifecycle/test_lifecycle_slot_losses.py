@@ -14,6 +14,8 @@ from controller.core.model.steps import Delete, Victim
 from controller.core.plan import plan
 from controller.formats.documents.observation import observation_document, read_observation
 from controller.formats.text import json_text
+from controller.formats.views.domains import VmKind, domains_of
+from controller.formats.views.observed_fleet import ObservedFleet
 from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete, TagChange
 from providers.simulated import slot_resources
@@ -193,6 +195,17 @@ def test_redundant_disks_need_no_copy() -> None:
     lose(web)
     web.converge()
     assert (web.identities["2"][0] != before[0], web.identities["2"][1:]) == (True, before[1:])
+
+
+def test_lost_vm_is_drawn_as_down() -> None:
+    """A VM without a power state in a zone that is given up is not drawn like those that serve."""
+    web = SlotFleet()
+    name = web.slots["2"].name
+    web.scenario(zone_outages=(ZoneOutage(lose(web)),))
+    seen = web.preview()
+    domains = domains_of(ObservedFleet(web.fleet, seen.observed), seen.plan)
+    drawn = (placed for domain in domains for placed in domain.vms)
+    assert [placed.name for placed in drawn if placed.kind is VmKind.NOT_READY] == [name]
 
 
 def test_drained_vm_leaves_a_lost_zone() -> None:
