@@ -134,11 +134,14 @@ def _possible_successors(context: PlanningContext, name: str, reason: Reason, fi
 
 @once_per_context
 def _keys(context: PlanningContext) -> Mapping[tuple[str, Reason], str]:
-    """Return the key of each pool and reason. An edit changes it, and so do a rollback, a pause and a restart of a rollout."""
+    """Return the key of each pool and reason. An edit changes it, and so do a rollback, a pause and a restart of a rollout.
+
+    So does the next step: successors that had to get the earlier template say nothing about those that get the new one.
+    """
     found = {}
     for pool in context.fleet.pools:
         rollout = advance.advance(context).get(pool.name)
-        aim = f"{rollout.first} {rollout.pause}" if rollout else ""
+        aim = f"{rollout.first} {rollout.step} {rollout.pause}" if rollout else ""
         for reason in REPLACEMENTS:
             text = f"{context.fleet.spec_digest} {pool.name} {reason} {aim}"
             found[pool.name, reason] = hashlib.sha256(text.encode()).hexdigest()[:4]

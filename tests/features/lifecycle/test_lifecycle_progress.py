@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import pairwise
@@ -219,6 +220,19 @@ def test_outage_is_no_deadlock() -> None:
     wait = web.plan.lasting_wait
     assert wait is not None
     assert (wait.reason, f"not available: {vm(1)}" in wait.detail) == ("Availability", True)
+
+
+def test_next_step_ends_the_wait() -> None:
+    """Replacements that failed before a rollout passed its first step do not hold up the second."""
+    web = RunningFleet(update=quick(bake=10))
+    web.edit(image=NEW)
+    web.until(lambda: web.sent("delete"))
+    recorded = web.tags[DISRUPTIONS]
+    failed_three_times = re.sub(r"(#\w+:\d+):\d+:\d+:", r"\1:0:3:", recorded)
+    assert failed_three_times != recorded
+    web.write_tags({**web.tags, DISRUPTIONS: failed_three_times})
+    web.converge(minutes=45)
+    assert web.images == {NEW: 3}
 
 
 def test_successors_that_fail_after_a_while() -> None:
