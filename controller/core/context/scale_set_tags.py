@@ -86,14 +86,17 @@ def after_pass(
     seen = replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
-    written = _finished(written, plan)
-    return written if _in_force(written, now) != _in_force(found, now) else None
+    written = _with_expired_entries(_finished(written, plan), found, now)
+    return written if written != dict(found) else None
 
 
-def _in_force(found: Mapping[str, str], now: datetime) -> dict[str, str]:
-    """Return tags without the entries that nothing reads any more. Removing these is not worth a write of its own."""
-    value = young_spot.without_expired(found.get(tags.UNAVAILABLE_SIZES, ""), now)
-    return {**found, tags.UNAVAILABLE_SIZES: value}
+def _with_expired_entries(
+    written: dict[str, str], found: Mapping[str, str], now: datetime
+) -> dict[str, str]:
+    """Leave ``evenkeel-scarcity`` as it is if it would only lose entries that nothing reads any more: a fleet at rest changes no record."""
+    name = tags.UNAVAILABLE_SIZES
+    old, new = (young_spot.without_expired(side.get(name, ""), now) for side in (found, written))
+    return {**written, name: found[name]} if name in found and old == new else written
 
 
 def with_tombstone(
