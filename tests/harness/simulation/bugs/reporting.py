@@ -9,6 +9,7 @@ from typing import Any
 
 from controller.core.acceptance import claims
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.lifecycle import failed_instances
 from controller.core.model.availability import Phase, classify
 from controller.core.model.conditions import Condition, ConditionStatus
@@ -92,6 +93,7 @@ def _replace_all(context: Any, draft: Any) -> None:
     victims = tuple(Victim(one.name, "is replaced") for one in running)
     draft.add_step(Delete(Reason.FAILED_CREATE, victims, inferred=False))
     draft.deleted += running
+    draft.admitted |= {vm.name: Proposal(vm, Kind.DECIDED, Reason.FAILED_CREATE) for vm in running}
 
 
 BUGS: Mapping[str, Bug] = {
