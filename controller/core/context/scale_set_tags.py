@@ -86,7 +86,7 @@ def after_pass(
     seen = replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
-    written = _with_expired_entries(_finished(written, plan), found, now)
+    written = _finished(_with_expired_entries(written, found, now), plan)
     return written if written != dict(found) else None
 
 

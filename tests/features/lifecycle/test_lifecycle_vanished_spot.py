@@ -62,3 +62,14 @@ def test_old_vm_may_disappear() -> None:
     web.run(3)
     assert _evictions(web) == []
     assert not set(young.split(",")) & set(web.tags[tags.UNAVAILABLE_SIZES].split(","))
+
+
+def test_expired_entries_give_way() -> None:
+    """On a scale set with 50 tags, entries of VMs that are no longer young make room for a new tag of the spec."""
+    web = _spot_fleet()
+    web.skip(61)
+    others = {f"other-{number}": "x" for number in range(tags.TAG_LIMIT - len(web.tags))}
+    web.write_tags({**web.tags, **others})
+    web.edit(tags={"team": "web"})
+    web.run(3)
+    assert (web.tags.get("team"), tags.UNAVAILABLE_SIZES in web.tags) == ("web", False)
