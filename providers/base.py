@@ -43,6 +43,7 @@ from providers.moved import forward
 from providers.operations import (
     InstallExtension,
     InstallPatches,
+    LockChange,
     Operation,
     OrphanQuery,
     PowerOperation,
@@ -70,6 +71,7 @@ __all__ = [
     "InstanceRequest",
     "Json",
     "Lock",
+    "LockChange",
     "LockLevel",
     "NatRule",
     "NetworkFacts",
@@ -250,12 +252,15 @@ class Instance:
 class Lock:
     """An Azure resource lock. ``scope`` is the ARM id of the locked resource; everything below it is locked, too.
 
-    ``is_known`` is False if the locks in the scope could not be read, so that there may be one.
+    ``is_known`` is False if the locks in the scope could not be read, so that there may be one. ``name`` and ``notes``
+    are empty unless they are like those of ``providers.managed_locks``.
     """
 
     level: LockLevel
     scope: str
     is_known: bool = True
+    name: str = ""
+    notes: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -73,6 +73,17 @@ class InstallPatches:
     os: str
 
 
+class LockChange(StrEnum):
+    """Create or remove the lock of ``providers.managed_locks`` on an instance. No other lock can be changed.
+
+    Both succeed if there is nothing to do, and raise ``Conflict`` if someone has edited the lock. A lock can be removed after
+    its instance is gone.
+    """
+
+    ADD = "lock"
+    REMOVE = "unlock"
+
+
 Operation: TypeAlias = (
     TagChange
     | SingleDelete
@@ -81,6 +92,7 @@ Operation: TypeAlias = (
     | SetUserData
     | InstallPatches
     | PowerOperation
+    | LockChange
 )
 SweepOperation: TypeAlias = TagChange | SingleDelete
 

@@ -13,6 +13,7 @@ from providers.azure.deletion_results import DeletionResults
 from providers.azure.failure_details import FailureDetails
 from providers.azure.group_lists import GroupLists
 from providers.azure.http.pipeline import Connection
+from providers.azure.locks import change_lock
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
 from providers.azure.reading import Reader
@@ -31,6 +32,7 @@ from providers.azure.views import instances_of
 from providers.azure.writing import Writer
 from providers.base import (
     InstallPatches,
+    LockChange,
     PowerOperation,
     RemoveExtension,
     ScaleSetSnapshot,
@@ -246,6 +248,8 @@ class AzureProvider(AzureCompanions):
             self._failures.remember(ref, name, await writer.install_patches(name, operation))
         elif isinstance(operation, SetUserData):
             self._failures.remember(ref, name, await writer.set_user_data(name, operation))
+        elif isinstance(operation, LockChange):
+            await change_lock(connection, ref, name, operation)
         elif isinstance(operation, RemoveExtension):
             await writer.remove_extension(name, operation.name)
         else:

@@ -27,6 +27,7 @@ from providers.azure.views import (
 )
 from providers.base import Lock, LockLevel
 from providers.errors import Forbidden, NotFound, Throttled, Transient
+from providers.managed_locks import observed_lock
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -80,6 +81,7 @@ class _SetPage(msgspec.Struct, frozen=True, rename="camel"):
 
 class _LockProperties(msgspec.Struct, frozen=True):
     level: str = ""
+    notes: str | None = None
 
 
 class _LockRow(msgspec.Struct, frozen=True):
@@ -330,7 +332,8 @@ def _lock_of(row: _LockRow) -> Lock | None:
     if level == "notspecified" or at < 0:
         return None
     levels = {each.value.lower(): each for each in LockLevel}
-    return Lock(levels.get(level, LockLevel.CAN_NOT_DELETE), row.id[:at])
+    scope, name, notes = row.id[:at], row.id[at + len(_LOCK) :], row.properties.notes or ""
+    return observed_lock(levels.get(level, LockLevel.CAN_NOT_DELETE), scope, name, notes)
 
 
 if not TYPE_CHECKING:  # a type checker would accept any name

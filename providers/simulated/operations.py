@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING
 from providers.base import (
     InstallExtension,
     InstallPatches,
+    LockChange,
     PowerOperation,
     RemoveExtension,
     SetUserData,
     SingleDelete,
     TagChange,
 )
+from providers.managed_locks import check_unchanged, managed_lock, observed_lock
 from providers.simulated import deletions
 from providers.simulated.creations import planned_failure
 from providers.simulated.world import error_texts, extensions, locks, maintenance, scale_sets
@@ -28,6 +30,7 @@ from providers.simulated.world.lifecycle import (
     UNCHANGED_IN,
     Phase,
 )
+from providers.simulated.world.records import LockRecord
 from providers.simulated.world.scenario import InPlace
 
 if TYPE_CHECKING:
@@ -45,7 +48,29 @@ def operate(world: World, ref: ScaleSetRef, name: str, operation: Operation) -> 
     """Start an operation on one instance. Tags change at once."""
     if isinstance(operation, SingleDelete):
         deletions.delete_one(world, ref, name)
-        return
+    elif isinstance(operation, LockChange):
+        _change_lock(world, ref, name, operation)
+    else:
+        _change_vm(world, ref, name, operation)
+
+
+def _change_lock(world: World, ref: ScaleSetRef, name: str, change: LockChange) -> None:
+    """Azure: no lock, not even ReadOnly, prevents changes of locks."""
+    own = managed_lock(ref, name)
+    place = own.scope.lower(), own.name
+    found = [one for one in world.own_locks if (one.scope.lower(), one.name.lower()) == place]
+    for one in found:
+        check_unchanged(ref, observed_lock(one.level, one.scope, one.name, one.notes))
+    if change is LockChange.REMOVE:
+        world.own_locks = [one for one in world.own_locks if one not in found]
+    elif world.vms.member(ref, name) is None:
+        raise error_texts.resource_missing("virtualMachines", name, ref.resource_group)
+    elif not found:
+        world.own_locks.append(LockRecord(own.name, own.level, own.scope, own.notes))
+    world.changes += 1
+
+
+def _change_vm(world: World, ref: ScaleSetRef, name: str, operation: Operation) -> None:
     record = world.vms.member(ref, name)
     if record is None:
         raise error_texts.resource_missing("virtualMachines", name, ref.resource_group)

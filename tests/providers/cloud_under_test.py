@@ -36,7 +36,7 @@ class Cloud(Protocol):
 
     ref: ScaleSetRef
     region: SimulatedRegion
-    """Only for ``LifecycleContract``."""
+    """Only for ``LifecycleContract`` and edited locks."""
 
     @property
     def provider(self) -> Provider:

@@ -14,6 +14,8 @@ from providers.base import (
     Extension,
     Health,
     InstallExtension,
+    Lock,
+    LockChange,
     LockLevel,
     NetworkQuestion,
     OrphanKind,
@@ -25,6 +27,7 @@ from providers.base import (
     balancer_of,
 )
 from providers.errors import Conflict, Locked, NotFound, OutcomeUnknown, QuotaExceeded, Rejected
+from providers.managed_locks import managed_lock
 from tests.providers.cloud_under_test import (
     create_scale_set,
     list_instances,
@@ -396,6 +399,27 @@ class ProviderContract:
         run(cloud.provider.operate(cloud.ref, "web-000001", probe))
         cloud.advance(SETTLE_SECONDS)
         assert list_instances(cloud)["web-000001"].health is Health.HEALTHY
+
+    def test_only_the_managed_lock_is_changed(self, cloud: Cloud) -> None:
+        """Creating and removing Evenkeel's lock can be repeated, and leaves another lock on the same VM."""
+        create_scale_set(cloud, ["web-000001"])
+        own = managed_lock(cloud.ref, "web-000001")
+        other = Lock(LockLevel.READ_ONLY, own.scope)
+        cloud.add_lock(other.level, other.scope)
+        for change, left in ((LockChange.ADD, {own, other}), (LockChange.REMOVE, {other})):
+            for _ in range(2):
+                run(cloud.provider.operate(cloud.ref, "web-000001", change))
+                assert set(run(cloud.provider.observe(cloud.ref)).locks or ()) == left
+
+    @pytest.mark.parametrize("change", LockChange)
+    def test_edited_lock_is_not_changed(self, cloud: Cloud, change: LockChange) -> None:
+        """A lock with Evenkeel's name and other notes is neither overwritten nor removed."""
+        create_scale_set(cloud, ["web-000001"])
+        own = managed_lock(cloud.ref, "web-000001")
+        cloud.region.add_lock(own.level, own.scope, own.name, notes="ana needs it")
+        with pytest.raises(Conflict):
+            run(cloud.provider.operate(cloud.ref, "web-000001", change))
+        assert [one.notes for one in cloud.region.world.locks()] == ["ana needs it"]
 
     def test_locks_at_all_scopes_are_shown(self, cloud: Cloud) -> None:
         """All locks that affect the resource group are shown: on the subscription, the group and its resources."""

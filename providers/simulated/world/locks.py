@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.base import Lock, LockLevel
+from providers.managed_locks import observed_lock
 from providers.simulated.world import error_texts
 
 if TYPE_CHECKING:
@@ -58,7 +59,7 @@ def is_delete_locked(locks: Iterable[LockRecord], target: str) -> bool:
 def locks_around(locks: Iterable[LockRecord], group_scope: str) -> tuple[Lock, ...]:
     """All locks at, above and below a resource group."""
     return tuple(
-        Lock(lock.level, lock.scope)
+        observed_lock(lock.level, lock.scope, lock.name, lock.notes)
         for lock in locks
         if covers(lock.scope, group_scope) or covers(group_scope, lock.scope)
     )
