@@ -17,7 +17,7 @@ caller must allow for:
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 from urllib.parse import urlsplit
 
@@ -33,7 +33,9 @@ class Holder:
     """A process that acquires leases. ``id`` is unique; the other fields are shown to people.
 
     ``role`` is the command, such as ``run``; ``since`` is the start time of the process, ISO 8601 in UTC. ``claims``
-    are short words that the process publishes with a lease, for other processes.
+    are short words that the process publishes with a lease, for other processes. ``address`` is the URL at which other
+    daemons reach its HTTP server, and ``secret`` shows it that a request comes from one of them. Both are empty for
+    commands, and for daemons up to version 0.2.
     """
 
     id: str
@@ -42,6 +44,8 @@ class Holder:
     role: str
     since: str
     claims: frozenset[str] = frozenset()
+    address: str = ""
+    secret: str = field(default="", repr=False)
 
     @property
     def words(self) -> str:

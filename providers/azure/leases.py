@@ -182,14 +182,18 @@ async def _make(blob: BlobClient) -> None:
 
 def _to_metadata(holder: Holder) -> dict[str, str]:
     """Metadata are sent as headers, which must be ASCII."""
-    claims = {"claims": ".".join(sorted(holder.claims))} if holder.claims else {}
+    optional = {
+        "claims": ".".join(sorted(holder.claims)),
+        "address": quote(holder.address, safe=":/"),
+        "secret": quote(holder.secret),
+    }
     return {
         "holder": quote(holder.id),
         "host": quote(holder.host),
         "pid": str(holder.pid),
         "role": quote(holder.role),
         "since": quote(holder.since, safe=":"),
-        **claims,
+        **{name: value for name, value in optional.items() if value},
     }
 
 
@@ -207,6 +211,8 @@ def _holder(metadata: dict[str, str]) -> Holder | None:
             role=unquote(metadata["role"]),
             since=unquote(metadata["since"]),
             claims=frozenset(metadata.get("claims", "").split(".")) - {""},
+            address=unquote(metadata.get("address", "")),
+            secret=unquote(metadata.get("secret", "")),
         )
     except (LookupError, ValueError):
         return None

@@ -369,7 +369,8 @@ class Daemon:
             return not is_observed
         if state is None or (is_observed and not state.has_lease):
             return True
-        return state.lease_holder != lease.holder_of(key)
+        has_returned = state.has_lease and state.tenure not in {0, lease.tenure(key)}
+        return has_returned or state.lease_holder != lease.holder_of(key)
 
     def _adopt_observation(self, key: str) -> bool:
         """Let the observation of a fleet that this process expected stand for its first pass. Return whether it does.
@@ -381,7 +382,8 @@ class Daemon:
             return False
         if deps.fleet_lease.pass_refusal(key) is not None:
             return False
-        deps.store.update_fleet(key, has_lease=True, lease_holder=deps.fleet_lease.holder_of(key))
+        holder, tenure = deps.fleet_lease.holder_of(key), deps.fleet_lease.tenure(key)
+        deps.store.update_fleet(key, has_lease=True, lease_holder=holder, tenure=tenure)
         if state.working or state.report is None or not state.report.converged:
             self.queue.add(key, Urgency.FOLLOW_UP)
         elif state.next_pass_at is not None:

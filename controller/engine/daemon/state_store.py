@@ -40,6 +40,7 @@ if TYPE_CHECKING:
         lease_holder: str | None
         has_lease: bool
         is_early_report: bool
+        tenure: int
         working: bool
         passes: int
         edited_at: float
@@ -59,6 +60,7 @@ class FleetState:
     passes of this process. ``lease_holder`` describes the process that may change the fleet, if
     known. ``has_lease``: this process may change the fleet; without the lease, its report can be outdated.
     ``is_early_report``: the last pass only observed, because this process did not have the lease yet.
+    ``tenure`` is that of the lease under which ``report`` was made; under a later one, it may be outdated.
     ``working``: a pass is running. ``edited_at`` is when the accepted spec last changed, in seconds of the monotonic clock.
     ``changed_at`` is the same as a time; None if it has not changed since the start. ``read_at`` is when it was first read.
     ``previous_spec`` is the digest of the spec before it, or empty. ``scaling`` has the last day of autoscaling, by pool.
@@ -76,6 +78,7 @@ class FleetState:
     lease_holder: str | None = None
     has_lease: bool = True
     is_early_report: bool = False
+    tenure: int = 0
     working: bool = False
     passes: int = 0
     edited_at: float = -math.inf

@@ -164,8 +164,9 @@ async def reconcile_fleet(
         deps = replace(deps, dry_run=True)
     services = _fenced(deps, state, with_waiting(deps.services, waiting))
     services = replace(services, samples=services.samples or NoSamples())
+    tenure = deps.fleet_lease.tenure(entry.key)
     scheduled = await _run_pass(replace(deps, services=services), entry, state, fleet)
-    deps.store.update_fleet(entry.key, is_early_report=refusal is not None)
+    deps.store.update_fleet(entry.key, is_early_report=refusal is not None, tenure=tenure)
     return scheduled
 
 
@@ -340,6 +341,9 @@ def _note_pass(
 def _record_report(
     deps: Dependencies, state: FleetState, report: PassReport, resync: Resync
 ) -> NextPass:
+    if deps.fleet_lease.tenure(state.key) != state.tenure:
+        # What has changed since the last observation may be the work of another process.
+        state = replace(state, last_plan_report=None)
     # An edit during the pass has reset the failures, so that those at its start may be outdated.
     latest = deps.store.fleet(state.key) or state
     failures = latest.failures + 1 if has_failed(report) else 0

@@ -67,6 +67,8 @@ class FleetClaims:
         self._published: dict[int, _Published] = {}
         self._others: dict[str, list[LeaseRecord]] = {}
         self._count = 0
+        self._readings = 0
+        self._sole_since: dict[str, int] = {}
 
     def published(self, shard: int) -> frozenset[str]:
         """The fleets of a shard that this process claims."""
@@ -93,6 +95,10 @@ class FleetClaims:
         """How long the claim on a fleet may be relied on; zero or less if it may not."""
         found = self._published.get(shard_of(key))
         return self._leases.seconds_left(found.name) if found and key in found.sole else 0.0
+
+    def tenure(self, key: str) -> int:
+        """The number of the reading since which only this process has claimed the fleet; 0 if it has no such claim."""
+        return self._sole_since[key] if self.seconds_left(key) > 0 else 0
 
     def rivals(self, key: str) -> list[Holder]:
         """The other running processes that claim the fleet, as last read."""
@@ -126,13 +132,16 @@ class FleetClaims:
     def read(self, records: Sequence[LeaseRecord]) -> None:
         """Take over what the store shows. ``records`` must have been requested after the last ``publish`` ended."""
         self._others = {}
+        self._readings += 1
         for record in records:
             if _is_claim_of_another(record, self._leases.holder.id) and record.holder is not None:
                 for word in record.holder.claims:
                     self._others.setdefault(word, []).append(record)
         for one in self._published.values():
             if one.name in self._leases:
-                one.sole |= {key for key in one.fleets if word_of(key) not in self._others}
+                gained = {key for key in one.fleets - one.sole if word_of(key) not in self._others}
+                one.sole |= gained
+                self._sole_since |= dict.fromkeys(gained, self._readings)
 
     def ended(self, keys: Iterable[str]) -> set[str]:
         """The names of claims on these fleets whose processes have ended. They count until they are removed."""

@@ -63,6 +63,10 @@ class FleetLease(Protocol):
         """Describe the process that may change the fleet, as last seen; None if unknown."""
         ...
 
+    def tenure(self, key: str) -> int:
+        """Return a number that stays the same while no other process can have had the fleet; 0 if this one lacks it."""
+        ...
+
     def expects(self, key: str) -> bool:
         """Whether this process will probably get the fleet soon, because its holder seems to have ended."""
         ...
@@ -148,6 +152,11 @@ class NoLease:
     def holder_of(self, key: str) -> str | None:
         """Describe the process that holds the fleet's lock, as last seen."""
         return None if self._locks is None else self._locks.holder_of(key)
+
+    def tenure(self, key: str) -> int:
+        """Return 1: a lock is never handed over."""
+        del key
+        return 1
 
     def expects(self, key: str) -> bool:
         """Return False: a lock ends together with its process."""

@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.engine.lease.claims import CLAIMS, MOST_CLAIMS, FleetClaims, only_reports
@@ -99,15 +100,23 @@ class ShardLease:
             self.claims.seconds_left(key), self.leases.seconds_left(shard_name(shard_of(key)))
         )
 
+    def tenure(self, key: str) -> int:
+        """Return a number that stays the same while no other process can have had the fleet; 0 if this one lacks it."""
+        return self.claims.tenure(key) if self.seconds_left(key) > 0 else 0
+
+    def other_holder(self, key: str) -> Holder | None:
+        """Return the other process that has the fleet, by the claims as last read."""
+        # One with a higher priority may already wait until this one hands the fleet over.
+        rivals = self.claims.rivals(key)
+        return min(rivals, key=lambda one: (one.role == DAEMON, _priority(key, one)), default=None)
+
     def holder_of(self, key: str) -> str | None:
         """Describe the process that holds the fleet's lease, as last read."""
         if self.seconds_left(key) > 0:
             return self.leases.holder.words
+        if other := self.other_holder(key):
+            return other.words
         name = shard_name(shard_of(key))
-        rivals = self.claims.rivals(key)
-        if rivals:
-            # One with a higher priority may already wait until this one hands the fleet over.
-            return min(rivals, key=lambda one: (one.role == DAEMON, _priority(key, one))).words
         record = self._records.get(name)
         if name in self.leases or record is None or not record.held or record.holder is None:
             return None
@@ -179,6 +188,10 @@ class DaemonShardLease(ShardLease):
         if self._has_worked or not self._fleets:
             return ""
         return self._last_problem or "the lease store has not been read yet"
+
+    def advertise(self, address: str, secret: str) -> None:
+        """Publish with each lease how other daemons reach this one. Call it before ``maintain``."""
+        self.leases.holder = replace(self.leases.holder, address=address, secret=secret)
 
     def _on_problem(self, problem: str) -> None:
         self._last_problem = problem

@@ -24,7 +24,15 @@ SECONDS = 15
 """The shortest lease that Azure allows."""
 
 NAME = "shards/07"
-ANN = Holder("ann", "host-1", 11, "run", "2026-11-21T12:00:00Z")
+ANN = Holder(
+    "ann",
+    "host-1",
+    11,
+    "run",
+    "2026-11-21T12:00:00Z",
+    address="http://[::1]:80",
+    secret="#%+=?",  # noqa: S106 -- a test
+)
 BEN = Holder("ben", "hôst 2", 22, "reconcile", "2026-11-21T12:00:01Z")
 A = "00000000-0000-4000-8000-00000000000a"
 B = "00000000-0000-4000-8000-00000000000b"
