@@ -222,6 +222,7 @@ class Instance:
         is_patching: Whether updates of its guest are being installed.
         identity_ids: ARM ids of its user-assigned identities; None if they were not read.
         unique_id: Azure's ``vmId`` in lower case, by which eviction notices name it. Only Spot VMs need one.
+        is_brief: Whether only its power and provisioning state are shown, not health, extension states, patches and maintenance.
     """
 
     name: str
@@ -246,6 +247,7 @@ class Instance:
     is_patching: bool = False
     identity_ids: tuple[str, ...] | None = None
     unique_id: str | None = field(default=None, repr=False, compare=False)
+    is_brief: bool = field(default=False, repr=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

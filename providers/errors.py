@@ -37,6 +37,9 @@ if TYPE_CHECKING:
 PRECONDITION_FAILED = "PreconditionFailed"
 """Code of a ``Conflict`` if the resource exists although the request was create-only, or if its etag has changed."""
 
+BATCH_REFUSED = "BatchDeletionRefused"
+"""Code of a ``Rejected`` if the scale set takes no batch deletion. Its instances can be deleted one by one."""
+
 
 class ProviderError(Exception):
     """Base class of all errors. ``code`` and ``message`` are the cloud's own words."""

@@ -17,5 +17,5 @@ class ProtectionReader(Protocol):
     async def protected_instances(
         self, ref: ScaleSetRef, names: Sequence[str]
     ) -> frozenset[str] | None:
-        """Return which of these instances the cloud protects from scale-in; None without the permission to read that."""
+        """Return which of these instances the cloud protects from scale-in; None if that cannot be read."""
         ...

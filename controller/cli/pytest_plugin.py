@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from providers.emulator.azure_compute import AzureCompute
 
-_OPTIONS = ("scenario", "seed", "speed", "skip_waits", "throttle", "strict")
+_OPTIONS = ("scenario", "seed", "speed", "skip_waits", "throttle", "strict", "unhelpful")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -1,4 +1,4 @@
-"""Adds early warnings and prices to the report of a pass. They follow the plan, so they cannot alter its steps."""
+"""Adds early warnings, fallbacks and prices to the report of a pass. They follow the plan, so they cannot alter its steps."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from controller.core.model.prices import Prices
     from controller.engine.pass_context import PassContext
     from controller.engine.pass_report import PassReport
+    from controller.engine.services import Services
     from controller.spec.values import Fleet
 
 
@@ -37,6 +38,12 @@ def with_warnings(report: PassReport, warnings: tuple[Finding, ...]) -> PassRepo
     notes = (*planned.notes, *(note for note in notes_of(warnings) if note not in planned.notes))
     status = replace(status, conditions=(*status.conditions, *conditions_of(warnings)))
     return replace(report, warnings=warnings, plan=replace(planned, notes=notes), status=status)
+
+
+def with_fallbacks(report: PassReport, services: Services) -> PassReport:
+    """Add the fallbacks that the provider has used and no report has yet."""
+    new = services.new_fallbacks()
+    return replace(report, fallbacks=(*report.fallbacks, *new)) if new else report
 
 
 def with_prices(report: PassReport, fleet: Fleet, prices: Prices | None) -> PassReport:

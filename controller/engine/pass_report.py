@@ -67,7 +67,7 @@ class PassReport:
     suspended or no longer managed, so not even its tags are updated. With an audit trail,
     ``deletions`` are the events of the latest deleted VMs, and ``new_deletions`` those to report now.
     ``decisions`` explain the counts that this pass has decided, by pool name. ``warnings`` are the early warnings in
-    the notes of ``plan`` and the conditions of ``status``.
+    the notes of ``plan`` and the conditions of ``status``. ``fallbacks`` are those that this process has not reported before.
     """
 
     fleet: str
@@ -88,6 +88,7 @@ class PassReport:
     new_deletions: tuple[Event, ...] = ()
     decisions: Mapping[str, Decision] = field(default_factory=dict)
     warnings: tuple[Finding, ...] = ()
+    fallbacks: tuple[str, ...] = ()
     memo: Memo = field(default_factory=Memo, init=False, repr=False, compare=False)
 
     @property

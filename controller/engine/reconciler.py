@@ -37,7 +37,7 @@ from controller.engine.observe.templates import save_templates
 from controller.engine.pass_context import PassContext
 from controller.engine.pass_errors import AFTER_FAILURE_SECONDS, attempt, throttled_waits
 from controller.engine.pass_history import record_pass
-from controller.engine.pass_notes import read_warnings, with_prices, with_warnings
+from controller.engine.pass_notes import read_warnings, with_fallbacks, with_prices, with_warnings
 from controller.engine.pass_report import PassReport
 from controller.engine.services import NO_SERVICES, Services
 from providers.moved import forward
@@ -132,7 +132,7 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
         if others and report.observed and report.plan:
             others.add_plan(fleet, report.observed, report.plan)
     report = await attempt(read_warnings(context, fleet, report), report, clock)
-    return with_prices(report, fleet, services.prices)
+    return with_prices(with_fallbacks(report, services), fleet, services.prices)
 
 
 async def _observe_and_plan(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:
@@ -238,7 +238,8 @@ async def apply_plan(
         )
         return await attempt(_execute(work, report), report, clock)
 
-    return await record_pass(fleet, report, provider, clock, wrap_provider, change)
+    report = await record_pass(fleet, report, provider, clock, wrap_provider, change)
+    return with_fallbacks(report, services)
 
 
 async def _call_hooks(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:

@@ -74,6 +74,7 @@ class Services:
     Without ``costs``, there are no budgets and no paid sizes.
     Without ``waves``, fleets roll out independently. Without ``image_versions``, each pass reads those that it needs.
     Without ``lookups``, passes give no early warnings.
+    ``new_fallbacks`` describes each fallback that the provider has used, once in a process.
     """
 
     hooks: HookRunner | None = None
@@ -86,6 +87,7 @@ class Services:
     notices: Callable[[Fleet], Notices | None] | None = None
     image_versions: KnownVersions | None = None
     lookups: Lookups | None = None
+    new_fallbacks: Callable[[], tuple[str, ...]] = tuple
 
 
 NO_SERVICES = Services()

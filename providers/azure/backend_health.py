@@ -6,74 +6,138 @@ Both are POST requests that change nothing, and whose result has to be polled.
 
 from __future__ import annotations
 
+import asyncio
+from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
 
 from providers.azure.companion_requests import (
     NETWORK_QUERY,
+    bounded,
     checked,
     checked_name,
     read_properties,
     remember,
 )
+from providers.azure.fallbacks import Fallback
 from providers.azure.views import decode
 from providers.companions import BALANCER_POOLS, GATEWAY_POOLS, is_id_of, parent_of
 from providers.documents import mapping_in, mappings_in
-from providers.errors import NotFound, OutcomeUnknown, Transient
+from providers.errors import FleetError, NotFound, OutcomeUnknown, SubscriptionError, Transient
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from providers.azure.http.pipeline import Connection
     from providers.azure.http.responses import Answer
-    from providers.base import Instance
+    from providers.base import Instance, ScaleSetRef
 
-_PAUSES = (0, 1, 2, 3, 4, 5, 5)
-"""Seconds before each poll. A result that takes longer is fetched by a later call."""
+_FIRST_WAIT_SECONDS = 120
+"""How long the first call for a pool waits. A single pass has no later call."""
+_WAIT_SECONDS = 20
+"""How long other calls wait. A result that takes longer is fetched by a later one."""
+_MAX_PAUSE_SECONDS = 5
 _USABLE_SECONDS = 180
-"""The result of an older request says too little about the present."""
+"""A result that may have been ready for longer says too little about the present."""
+_GIVE_UP_SECONDS = 900
+
+
+@dataclass(slots=True)
+class _Question:
+    """One request for health.
+
+    ``owners`` are the VMs at that time by the ids of their NICs: a slot's next VM must not get the result of the last.
+    ``open_at`` is when it was last known to have no result.
+    """
+
+    owners: Mapping[str, str]
+    asked_at: datetime
+    open_at: datetime
+    location: str
+    result: Mapping[str, Any] | None = None
+
+    def is_usable(self, now: datetime) -> bool:
+        is_recent = (now - self.open_at).total_seconds() <= _USABLE_SECONDS
+        return is_recent and (now - self.asked_at).total_seconds() <= _GIVE_UP_SECONDS
 
 
 class BackendHealth:
-    """Asks for the health of backend pools."""
+    """Asks for the health of backend pools. Open questions and early results are kept until a call has all that it needs."""
 
     def __init__(self) -> None:
-        self._pending: dict[str, tuple[datetime, str]] = {}
+        self._questions: dict[str, dict[str, _Question]] = {}
 
     async def healthy(
-        self, connection: Connection, region: str, pool: str, instances: Sequence[Instance]
+        self, connection: Connection, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
     ) -> frozenset[str] | None:
         """Return the instances that pass all probes of a pool; None if it has none."""
+        key, region = f"{ref.id} {pool}".lower(), ref.location
+        seconds = _WAIT_SECONDS if key in self._questions else _FIRST_WAIT_SECONDS
         owners = {resource.lower(): one.name for one in instances for resource in one.resources}
-        if is_id_of(GATEWAY_POOLS, pool):
-            document = await self._result(connection, region, f"{parent_of(pool)}/backendhealth")
-            probes = _of_gateway(document, pool)
-        else:
-            names = await _probed_rules(connection, region, checked(BALANCER_POOLS, pool))
-            paths = [
-                f"{parent_of(pool)}/loadBalancingRules/{checked_name(one)}/health" for one in names
-            ]
-            probes = [_of_rule(await self._result(connection, region, path)) for path in paths]
-        passing = [_passing(one, owners) for one in probes]
+        async with bounded():
+            paths = await _health_paths(connection, region, pool)
+            known, now = self._questions.get(key, {}).items(), connection.clock.now
+            questions = {path: one for path, one in known if path in paths and one.is_usable(now)}
+            remember(self._questions, key, questions)
+
+            async def ask(path: str) -> None:
+                questions[path] = await _ask(connection, region, path, owners)
+
+            await _for_all(ask, [path for path in paths if path not in questions])
+        await _wait_for_results(connection, region, questions, seconds)
+        self._questions[key] = {}
+        passing = [
+            _passing(probe, question.owners)
+            for question in questions.values()
+            for probe in _probes(question.result or {}, pool)
+        ]
         return frozenset.intersection(*passing) if passing else None
 
-    async def _result(self, connection: Connection, region: str, path: str) -> Mapping[str, Any]:
-        now = connection.clock.now
-        asked_at, location = self._pending.pop(path, (now, ""))
-        if not location or (now - asked_at).total_seconds() > _USABLE_SECONDS:
-            answer = await _ask(connection, region, path)
-            if answer.status != HTTPStatus.ACCEPTED:
-                return decode(answer.body, dict[str, Any])
-            asked_at, location = now, answer.headers.get("location", "")
-        for pause in _PAUSES if location else ():
-            if pause:
-                await connection.clock.sleep(pause)
-            answer = await _poll(connection, region, location)
-            if answer.status != HTTPStatus.ACCEPTED:
-                return decode(answer.body, dict[str, Any])
-        remember(self._pending, path, (asked_at, location))
-        raise Transient("Pending", "Azure has not reported the health yet")
+
+async def _health_paths(connection: Connection, region: str, pool: str) -> list[str]:
+    if is_id_of(GATEWAY_POOLS, pool):
+        return [f"{parent_of(pool)}/backendhealth"]
+    names = await _probed_rules(connection, region, checked(BALANCER_POOLS, pool))
+    return [f"{parent_of(pool)}/loadBalancingRules/{checked_name(one)}/health" for one in names]
+
+
+async def _wait_for_results(
+    connection: Connection, region: str, questions: dict[str, _Question], seconds: int
+) -> None:
+    """Poll until all questions have a result. Raises ``Transient`` if that takes longer."""
+
+    async def poll(path: str) -> None:
+        question, now = questions[path], connection.clock.now
+        try:
+            answer = await connection.get(question.location, region=region)
+            question.result = _result_in(answer)
+        except (FleetError, SubscriptionError) as error:
+            del questions[path]
+            if isinstance(error, NotFound):
+                # The result has expired, which says nothing about the load balancer.
+                raise Transient(error.code, error.message) from error
+            raise
+        if question.result is None:
+            question.open_at = now
+
+    end, pause = connection.clock.elapsed + seconds, 0
+    while waiting := [path for path, one in questions.items() if one.result is None]:
+        if connection.clock.elapsed + pause > end:
+            connection.fallbacks.note(Fallback.SLOW_BACKEND_HEALTH)
+            raise Transient("Pending", "Azure has not reported the health yet")
+        if pause:
+            await connection.clock.sleep(pause)
+        async with bounded():
+            await _for_all(poll, waiting)
+        pause = min(pause + 1, _MAX_PAUSE_SECONDS)
+
+
+async def _for_all(call: Callable[[str], Awaitable[None]], paths: Sequence[str]) -> None:
+    """Make the calls at the same time, each once. Waits for all before it raises the first error."""
+    for result in await asyncio.gather(*map(call, paths), return_exceptions=True):
+        if isinstance(result, BaseException):
+            raise result
 
 
 async def _probed_rules(connection: Connection, region: str, pool: str) -> list[str]:
@@ -91,19 +155,26 @@ async def _probed_rules(connection: Connection, region: str, pool: str) -> list[
     return list(by_probe.values())
 
 
-async def _ask(connection: Connection, region: str, path: str) -> Answer:
+async def _ask(
+    connection: Connection, region: str, path: str, owners: Mapping[str, str]
+) -> _Question:
+    now = connection.clock.now
     try:
-        return await connection.change("POST", path, NETWORK_QUERY, region=region)
+        answer = await connection.change("POST", path, NETWORK_QUERY, region=region)
     except OutcomeUnknown as error:
         raise Transient(error.code, error.message) from error
+    question = _Question(owners, now, now, answer.headers.get("location", ""), _result_in(answer))
+    if question.result is None and not question.location:
+        raise Transient("TornAnswer", "Azure's answer does not say where the health is reported")
+    return question
 
 
-async def _poll(connection: Connection, region: str, location: str) -> Answer:
-    try:
-        return await connection.get(location, region=region)
-    except NotFound as error:
-        # The result has expired, which says nothing about the load balancer.
-        raise Transient(error.code, error.message) from error
+def _result_in(answer: Answer) -> Mapping[str, Any] | None:
+    return None if answer.status == HTTPStatus.ACCEPTED else decode(answer.body, dict[str, Any])
+
+
+def _probes(document: Mapping[str, Any], pool: str) -> list[list[tuple[object, bool]]]:
+    return _of_gateway(document, pool) if is_id_of(GATEWAY_POOLS, pool) else [_of_rule(document)]
 
 
 def _of_rule(document: Mapping[str, Any]) -> list[tuple[object, bool]]:

@@ -9,12 +9,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from providers.azure.fallbacks import is_unsupported
 from providers.azure.http.errors import error_of
 from providers.azure.network import IMPLIED, NETWORK_API
 from providers.azure.views import decode
 from providers.base import balancer_of
 from providers.documents import mapping_in, mappings_in
-from providers.errors import NotFound, Transient, pool_without_probe
+from providers.errors import NotFound, Rejected, Transient, pool_without_probe
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
 
 _QUERY = {"api-version": NETWORK_API}
 _ADDRESSES = "loadBalancerBackendAddresses"
+_REFUSED = (
+    "Azure refuses to set admin states in this backend pool; drain with a hook that makes the VM fail "
+    "its health probe, or remove `drain` from the spec."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +78,12 @@ async def change_traffic(connection: Connection, region: str, change: TrafficCha
         )
     properties = {**mapping_in(pool.document, "properties"), _ADDRESSES: after}
     body = {"name": pool.document.get("name"), "properties": properties}
-    await connection.change("PUT", change.pool, _QUERY, region=region, body=body, etag=etag)
+    try:
+        await connection.change("PUT", change.pool, _QUERY, region=region, body=body, etag=etag)
+    except Rejected as error:
+        if not is_unsupported(error):
+            raise
+        raise Rejected(error.code, f"{_REFUSED} Azure says: {error.message}") from error
 
 
 async def _read(connection: Connection, region: str, pool: str) -> _Pool:

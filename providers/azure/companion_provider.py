@@ -58,8 +58,7 @@ class AzureCompanions(ABC):
         self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]
     ) -> frozenset[str] | None:
         """Return which of these instances pass all probes of a backend pool; None if it has none."""
-        async with bounded():
-            return await self._health.healthy(self._connection(), ref.location, pool, instances)
+        return await self._health.healthy(self._connection(), ref, pool, instances)
 
     async def nat_ports(
         self, ref: ScaleSetRef, pool: str, instances: Sequence[Instance]

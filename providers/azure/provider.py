@@ -11,6 +11,7 @@ from providers.azure.catalog import SkuCatalog
 from providers.azure.companion_provider import AzureCompanions
 from providers.azure.deletion_results import DeletionResults
 from providers.azure.failure_details import FailureDetails
+from providers.azure.fallbacks import Fallback
 from providers.azure.group_lists import GroupLists
 from providers.azure.http.pipeline import Connection
 from providers.azure.locks import change_lock
@@ -34,6 +35,7 @@ from providers.base import (
     InstallPatches,
     LockChange,
     PowerOperation,
+    PowerState,
     RemoveExtension,
     ScaleSetSnapshot,
     SetUserData,
@@ -152,6 +154,8 @@ class AzureProvider(AzureCompanions):
         reasons = await self._failures.find(reader.connection, reader.ref, vms)
         undeleted = await self._deletions.find(reader.connection, reader.ref, vms)
         instances = _with_failed_deletions(instances_of(vms, reasons), undeleted)
+        if known.complete and any(map(_lacks_guest_report, instances)):
+            reader.connection.fallbacks.note(Fallback.READS_BY_NAME)
         locks = known.locks
         if locks is not None:
             owned = [one for found in instances for one in found.owned_resources]
@@ -338,6 +342,10 @@ class AzureProvider(AzureCompanions):
         if self._open is None:
             self._open = Connection(self._endpoint, self._options, self._transports)
         return self._open
+
+
+def _lacks_guest_report(instance: Instance) -> bool:
+    return instance.is_brief and instance.power_state is PowerState.RUNNING
 
 
 def _with_failed_deletions(

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from providers.azure.fallbacks import Fallback
 from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_list, read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
@@ -137,6 +138,7 @@ class _ReservationProperties(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Reservation(msgspec.Struct, frozen=True):
     sku: _ReservedSize
+    name: str = ""
     zones: list[str] | None = None
     properties: _ReservationProperties = _ReservationProperties()
 
@@ -155,6 +157,7 @@ async def list_reservations(
         rows = await read_list(
             connection, path, query, _ReservationPage, region=location, name="the reservations"
         )
+        rows = [await _with_users(connection, location, path, row) for row in rows]
     except ProviderError:
         return None
     return [
@@ -168,6 +171,20 @@ async def list_reservations(
         )
         for row in rows
     ]
+
+
+async def _with_users(
+    connection: Connection, location: str, path: str, listed: _Reservation
+) -> _Reservation:
+    """Return a reservation with its VMs. It is read by name if the list says nothing about them."""
+    if listed.properties.virtual_machines_associated is not None or not listed.name:
+        return listed
+    query = {"api-version": COMPUTE_API}
+    answer = await connection.get(f"{path}/{listed.name}", query, region=location)
+    whole = decode(answer.body, _Reservation)
+    if whole.properties.virtual_machines_associated:
+        connection.fallbacks.note(Fallback.RESERVATIONS_BY_NAME)
+    return whole
 
 
 class _Status(msgspec.Struct, frozen=True):

@@ -76,6 +76,10 @@ class PatchStatus(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     last_patch_installation_summary: PatchInstallation | None = None
 
 
+class _Ignored(msgspec.Struct, frozen=True, gc=False):
+    """A part of which it only matters that it is there."""
+
+
 class InstanceView(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     """``instanceView``: the runtime state of a VM."""
 
@@ -85,6 +89,13 @@ class InstanceView(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     extensions: list[ExtensionView] | None = None
     maintenance_redeploy_status: MaintenanceStatus | None = None
     patch_status: PatchStatus | None = None
+    disks: tuple[_Ignored, ...] | None = None
+    vm_agent: _Ignored | None = None
+
+    @property
+    def is_brief(self) -> bool:
+        """Whether it has only the states of the VM. A whole view also has the disks or the guest agent."""
+        return bool(self.statuses) and self.disks is None and self.vm_agent is None
 
 
 class VmProperties(Model, frozen=True, gc=False, rename="camel"):
@@ -229,6 +240,7 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
         patches is not None and _is_patching(patches),
         () if vm.identity is None and model.hardware_profile else _identity_ids(vm),
         model.vm_id.lower() if priority is _SPOT and model.vm_id else None,
+        view.is_brief,
     )
 
 

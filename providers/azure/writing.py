@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from azure.core import MatchConditions
 
+from providers.azure.fallbacks import Fallback
 from providers.azure.http.pipeline import CALL_SECONDS
 from providers.azure.http.policies import REGION
 from providers.azure.http.transport_errors import answer_of, arm_errors
@@ -29,7 +30,14 @@ from providers.azure.request_bodies import (
 )
 from providers.azure.views import ScaleSetBody, decode, scale_set_of
 from providers.base import PowerOperation
-from providers.errors import NotFound, OutcomeUnknown, ProviderError, Rejected, Transient
+from providers.errors import (
+    BATCH_REFUSED,
+    NotFound,
+    OutcomeUnknown,
+    ProviderError,
+    Rejected,
+    Transient,
+)
 from providers.migration import OldVmAction, is_availability_set
 
 if TYPE_CHECKING:
@@ -124,12 +132,18 @@ class Writer:
         if not chosen or not all(chosen) or any("*" in name for name in chosen):
             # Azure might treat an empty list or "*" as all instances.
             raise Rejected("InvalidParameter", "a deletion needs the full names of the instances")
-        answer = await self._send(
-            self._scale_sets.begin_delete_instances,
-            self.ref.name,
-            {"instanceIds": chosen},
-            force_deletion=False,
-        )
+        try:
+            answer = await self._send(
+                self._scale_sets.begin_delete_instances,
+                self.ref.name,
+                {"instanceIds": chosen},
+                force_deletion=False,
+            )
+        except Rejected as error:
+            if not await Reader(self.connection, self.ref).is_refused_for_no_profile(error):
+                raise
+            self.connection.fallbacks.note(Fallback.SINGLE_DELETIONS)
+            raise Rejected(BATCH_REFUSED, str(error)) from error
         return answer.headers.get(_OPERATION)
 
     async def delete_one(self, name: str) -> str | None:

@@ -48,6 +48,7 @@ class Options:
         skip_waits: A client that polls an operation gets its result at once, and the clock advances.
         throttle: Requests above Azure's rate limits are refused.
         strict: Only resources that were created or that the scenario lists exist.
+        unhelpful: Each open question about Azure gets the least helpful answer.
     """
 
     scenario: str | Path | Mapping[str, object] | None = None
@@ -56,6 +57,7 @@ class Options:
     skip_waits: bool = True
     throttle: bool = False
     strict: bool = False
+    unhelpful: bool = False
 
 
 class AzureCompute:
@@ -134,7 +136,8 @@ def running(options: Options, directory: Path, now: datetime) -> Iterator[AzureC
     scenario = _scenario(options.scenario)
     scenario = replace(scenario, strict=scenario.strict or options.strict)
     region = SimulatedRegion.fresh(now.replace(microsecond=0), seed=options.seed, scenario=scenario)
-    emulator = make_emulator(region, Settings(throttle=options.throttle, speed=options.speed))
+    settings = Settings(throttle=options.throttle, speed=options.speed, unhelpful=options.unhelpful)
+    emulator = make_emulator(region, settings)
     ca_file, context = make_certificates(directory, "localhost", now)
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="azure_compute", daemon=True)

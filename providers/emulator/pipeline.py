@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from providers import regions
@@ -11,6 +12,7 @@ from providers.emulator.http.errors import ArmError, arm_error_of
 from providers.emulator.http.routes import segments
 from providers.emulator.http.versions import COMPUTE_VERSIONS
 from providers.emulator.resources import empty_lists, group_deletions, groups
+from providers.emulator.unhelpful import answer_unhelpfully
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
@@ -89,13 +91,15 @@ def _handle_within_limits(
 
 
 def _call_handler(emulator: Emulator, request: Request, route: Route) -> Reply:
+    is_unhelpful = emulator.settings.unhelpful
+    handler = partial(answer_unhelpfully, route=route) if is_unhelpful else route.handler
     if route.call is None:
-        return route.handler(emulator, request)
+        return handler(emulator, request)
     named = request.params.get("name")
     ids = request.document().get("instanceIds") if request.method == "POST" else None
     listed = ids if isinstance(ids, list) else []
     names = [*([named] if named is not None else []), *map(str, listed)]
-    return emulator.region.attempt(route.call, names, lambda: route.handler(emulator, request))
+    return emulator.region.attempt(route.call, names, lambda: handler(emulator, request))
 
 
 def _check_token(emulator: Emulator, request: Request, common: dict[str, str]) -> None:

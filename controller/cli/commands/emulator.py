@@ -104,6 +104,11 @@ class _Port(click.IntRange):
     is_flag=True,
     help="Reject references to resources that were not created; by default they are assumed to exist.",
 )
+@click.option(
+    "--unhelpful",
+    is_flag=True,
+    help="Give the least helpful answer wherever Azure's own is not known, such as lists without health.",
+)
 def command(**values: object) -> int:
     """Serve until a signal ends the emulator."""
     from controller.cli.handlers.emulator import serve

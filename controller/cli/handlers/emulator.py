@@ -52,7 +52,11 @@ def serve(**values: object) -> int:
         seed=int(str(values["seed"])),
         strict=bool(values["strict"]),
     )
-    settings = Settings(throttle=values["throttle"] == "azure", speed=float(str(values["speed"])))
+    settings = Settings(
+        throttle=values["throttle"] == "azure",
+        speed=float(str(values["speed"])),
+        unhelpful=bool(values["unhelpful"]),
+    )
     location = _Location(
         host=str(values["host"]),
         port=int(str(values["port"])),

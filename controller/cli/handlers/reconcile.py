@@ -257,6 +257,8 @@ def _with_log(
 
 
 def _log(printer: Printer, reports: Sequence[PassReport]) -> None:
+    for words in (words for report in reports for words in report.fallbacks):
+        printer.message(printer.err.wrap(f"evenkeel: note: {words}", "  ", first=""))
     if not printer.verbose and printer.log_format == "console":
         return
     from controller.engine.daemon.pass_log import PassLog  # noqa: PLC0415 -- structlog is slow to import

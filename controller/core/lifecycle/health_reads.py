@@ -1,4 +1,4 @@
-"""Which VMs are read by name for their health: Azure's list may lack the report of the guest."""
+"""Which VMs are read by name because Azure's list may lack their health, extension states and maintenance offers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _READS_PER_PAGE = 5
 
 
 def unreported(fleet: Fleet, observed: Observed) -> list[str]:
-    """Return the running VMs that may have the health extension which the spec asks for, and show no report."""
+    """Return the running VMs of which the list may omit something that the fleet needs."""
     probing = [pool.template for pool in fleet.pools if has_health_extension(pool.template)]
 
     def may_report(member: Member) -> bool:
@@ -38,12 +38,17 @@ def unreported(fleet: Fleet, observed: Observed) -> list[str]:
         has_it = any(shows_health_extension(template, member.instance) for template in probing)
         return is_unsure or is_named_so or has_it
 
+    def lacks_report(member: Member) -> bool:
+        instance = member.instance
+        # With ``update``, a fleet acts on maintenance offers.
+        if instance.is_brief and (instance.extensions or fleet.update.is_given):
+            return True
+        return bool(probing) and instance.health is Health.UNKNOWN and may_report(member)
+
     return [
         member.name
-        for member in (observed.managed if probing else ())
-        if member.instance.health is Health.UNKNOWN
-        and member.instance.power_state is PowerState.RUNNING
-        and may_report(member)
+        for member in observed.managed
+        if lacks_report(member) and member.instance.power_state is PowerState.RUNNING
     ]
 
 
@@ -74,10 +79,10 @@ def with_reports(
         else member
         for member in observed.members
     )
-    # A VM that shows a failure is read in each pass.
+    # A VM that shows a failure or a maintenance offer is read in each pass.
     new = [
         (member.name, member.instance.health, observed.observed_at)
         for member in members
-        if member.name in fresh and member.is_normal
+        if member.name in fresh and member.is_normal and not member.instance.maintenance_until
     ]
     return replace(observed, members=members), replace(memory, health_reports=(*kept, *new))

@@ -36,6 +36,7 @@ class EventReason(StrEnum):
     REPLACED = "Replaced"
     HOOK_FAILED = "HookFailed"
     TAGS_LOST = "TagsLost"
+    FALLBACK_USED = "FallbackUsed"
     # Autoscaling and overrides.
     RESCALED = "Rescaled"
     OVERRIDE_STARTED = "OverrideStarted"
@@ -78,6 +79,7 @@ LIFECYCLE = frozenset(
         EventReason.REPLACED,
         EventReason.HOOK_FAILED,
         EventReason.TAGS_LOST,
+        EventReason.FALLBACK_USED,
     }
 )
 """Events of rollouts and of the work on single VMs. The daemon also logs them."""

@@ -250,6 +250,7 @@ class Memory:
         scaling: What is needed to decide the counts of pools.
         proven_surges: How many substitutes each pool had when Azure had no capacity for another, and when that was.
         answered_reservation: The time of the reservation on the scale set for which that is known.
+        is_batch_refused: Whether the scale set takes no batch deletion, so that VMs are deleted one by one.
     """
 
     unavailable: tuple[UnavailableOffering, ...] = ()
@@ -286,6 +287,7 @@ class Memory:
     young_spot: tuple[YoungSpotVm, ...] = ()
     proven_surges: tuple[tuple[str, int, datetime], ...] = ()
     lasting_wait: Blocked | None = None
+    is_batch_refused: bool = False
 
 
 @dataclass(frozen=True, slots=True)

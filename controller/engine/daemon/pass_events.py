@@ -83,6 +83,7 @@ def events_of(report: PassReport, before: PassReport | None = None) -> tuple[Eve
         *_of_lifecycle(report, before),
         *_of_outcomes(report),
         *_of_failure(report),
+        *_of_fallbacks(report),
     ]
     return tuple(found)
 
@@ -212,6 +213,13 @@ def _of_plan(report: PassReport) -> Iterator[Event]:
             message,
             warning=True,
             at=report.ended_at,
+        )
+
+
+def _of_fallbacks(report: PassReport) -> Iterator[Event]:
+    for words in report.fallbacks:
+        yield Event(
+            report.fleet, report.fleet, EventReason.FALLBACK_USED, words, at=report.ended_at
         )
 
 

@@ -26,7 +26,7 @@ from controller.engine.execute.scale_set_writes import record_deletion, write_se
 from controller.engine.observe.fleet import observe_members
 from controller.spec.values import DeletionMode
 from providers.base import SingleDelete
-from providers.errors import OutcomeUnknown, ProviderError
+from providers.errors import BATCH_REFUSED, OutcomeUnknown, ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -121,7 +121,7 @@ async def _send_confirmed(
     # Never send an empty list, because Azure may delete all VMs then.
     if not verdict.confirmed:
         return progress
-    if work.fleet.deletion is DeletionMode.SINGLE:
+    if work.fleet.deletion is DeletionMode.SINGLE or progress.memory.is_batch_refused:
         return await _delete_singly(work, progress, fresh, verdict.confirmed, counted_at)
     return await _delete_batch(work, progress, fresh, verdict.confirmed)
 
@@ -168,6 +168,9 @@ async def _delete_batch(
     except PASS_ENDING_ERRORS as error:
         return progress.stopped_with(*(refused(Verb.DELETE, name, error) for name in names))
     except ProviderError as error:
+        if error.code == BATCH_REFUSED:
+            singly = replace(progress, memory=replace(progress.memory, is_batch_refused=True))
+            return await _observe_and_send(work, singly, names)
         outcomes = [refused(Verb.DELETE, name, error) for name in names]
         # A batch without an answer may be in progress, so the scale set is not updated in this pass.
         unknown = isinstance(error, OutcomeUnknown)

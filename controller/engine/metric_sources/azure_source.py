@@ -32,6 +32,12 @@ _UNSETTLED = timedelta(minutes=5)
 """For this long a 0 may stand for a minute that is not published yet (azure-libraries-for-net#499)."""
 
 _MAX_MESSAGE = 300
+_SCALE_SETS = "/virtualmachinescalesets/"
+_NO_VALUE = f"Azure Monitor has no value of the last {_LOOK_BACK // MINUTE} minutes"
+_WITHOUT_PROFILE = (
+    "It may publish none for a scale set without a profile: if VMs have run for longer, "
+    "use a metric of the load balancer, of a queue or from Prometheus"
+)
 
 
 def intervals(readers: Iterable[tuple[str, int]]) -> dict[str, float]:
@@ -74,6 +80,8 @@ class AzureMonitorSource:
         # Measurements of the minute that has just ended are still arriving.
         end = now.replace(second=0, microsecond=0) - MINUTE
         series = await self._ask(end - _LOOK_BACK, end)
+        if not series and _SCALE_SETS in fill(self.definition.location, self.values).lower():
+            raise MetricError(f"{_NO_VALUE}. {_WITHOUT_PROFILE}")
         minute = _newest(series, now)
         found = {one.label: one.values[minute] for one in series if minute in one.values}
         if self.definition.per_member:
@@ -138,7 +146,7 @@ def _newest(series: Iterable[MetricSeries], now: datetime) -> datetime:
         if value or minute + MINUTE + _UNSETTLED <= now
     )
     if not published:
-        raise MetricError(f"Azure Monitor has no value of the last {_LOOK_BACK // MINUTE} minutes")
+        raise MetricError(_NO_VALUE)
     last = max(published)
     # The values of single VMs arrive one by one.
     return last - MINUTE if published[last - MINUTE] > published[last] else last

@@ -48,7 +48,10 @@ def open_azure(settings: Settings) -> Composition:
         preload=(lambda: None) if settings.read_only else import_sdk,
         clock_problem=lambda: clock.problem,
         clock_epoch=lambda: clock.epoch,
-        services=Services(suggested_wait=options.suggested_wait.seconds),
+        services=Services(
+            suggested_wait=options.suggested_wait.seconds,
+            new_fallbacks=options.fallbacks.unreported,
+        ),
     )
 
 

@@ -73,7 +73,11 @@ class Intake:
         except ProofError as error:
             raise RefusedError(HTTPStatus.FORBIDDEN, str(error)) from error
         if not self.nonces.is_valid(attested.nonce, kind):
-            why = "this daemon has not given the nonce for this type in the last minute"
+            why = (
+                "this daemon has not given the nonce for this type in the last minute. If that lasts, the metadata "
+                "service returns a cached document: stop other programs in the VM from asking for one. "
+                "Until then, VMs are replaced after their eviction"
+            )
             raise RefusedError(HTTPStatus.FORBIDDEN, why)
         return attested
 

@@ -21,6 +21,7 @@ from azure.core.rest import AsyncHttpResponse, HttpRequest
 from azure.mgmt.core.policies import AsyncARMChallengeAuthenticationPolicy
 
 from providers import clock_skew
+from providers.azure.fallbacks import Fallbacks
 from providers.azure.http.errors import error_of
 from providers.azure.http.policies import (
     REGION,
@@ -105,6 +106,7 @@ class ConnectionOptions:
         suggested_wait: Gets the ``Retry-After`` headers of accepted changes.
         early_sizes: Whether the VM sizes are read at the same time as a list of VMs, because a pass needs both.
         lists_scale_sets: Whether many fleets may share a list of their scale sets. Only for a dry run: it may be outdated.
+        fallbacks: Gets each fallback that is used.
     """
 
     rates: Rates
@@ -115,6 +117,7 @@ class ConnectionOptions:
     suggested_wait: SuggestedWait = field(default_factory=SuggestedWait)
     early_sizes: bool = False
     lists_scale_sets: bool = False
+    fallbacks: Fallbacks = field(default_factory=Fallbacks)
 
 
 class Transports(Protocol):
@@ -132,6 +135,7 @@ class Connection:
         self, endpoint: Endpoint, options: ConnectionOptions, transports: Transports | None = None
     ) -> None:
         self.clock = options.clock
+        self.fallbacks = options.fallbacks
         self._endpoint = endpoint
         self._options = options
         self._transport = transports(endpoint) if transports else http_transport(endpoint.ca_file)

@@ -31,7 +31,7 @@ class Settings:
 
     ``speed`` is the number of seconds that pass in the region per real second; ``Retry-After`` headers are in real
     seconds. With 0, the region's clock only advances on request. ``throttle``: requests above the rate limits are
-    refused.
+    refused. ``unhelpful``: each open question about Azure gets the least helpful answer.
     """
 
     subscription: str = "00000000-0000-0000-0000-000000000000"
@@ -39,6 +39,7 @@ class Settings:
     location: str = "westeurope"
     throttle: bool = True
     speed: float = 1.0
+    unhelpful: bool = False
 
 
 class Network(Protocol):

@@ -19,7 +19,11 @@ if TYPE_CHECKING:
     from providers.emulator.http.messages import Request
 
 _GROUP = "/subscriptions/{subscription}/resourceGroups/{group}/providers"
-_ASSOCIATION = f"{_GROUP}/Microsoft.Compute/virtualMachines/{{vm}}{INFIX}{{association}}"
+_OF_VM = f"{_GROUP}/Microsoft.Compute/virtualMachines/{{vm}}{INFIX}"
+_ASSOCIATION = f"{_OF_VM}{{association}}"
+
+RULE_ASSOCIATIONS_ACTION = f"{RULES}/associations/read"
+"""The permission that the path of a rule's list implies. It is not known whether Azure has it."""
 
 
 def list_associations(emulator: Emulator, request: Request) -> Reply:
@@ -28,6 +32,14 @@ def list_associations(emulator: Emulator, request: Request) -> Reply:
     found = data_collection.associations(emulator.world, rule)
     ids = [f"{one.vm}{INFIX}{one.name}" for one in found]
     return paged(emulator, request, ids, lambda one: _document(one, rule))
+
+
+def list_of_vm(emulator: Emulator, request: Request) -> Reply:
+    """List the associations of a VM."""
+    prefix = f"{ref_in(request).instance_id(request.params['vm'])}{INFIX}".lower()
+    documents = emulator.world.documents
+    ids = sorted(key for key in documents if key.startswith(prefix))
+    return paged(emulator, request, ids, lambda one: _document(one, str(documents[one]["rule"])))
 
 
 def put_association(emulator: Emulator, request: Request) -> Reply:
@@ -59,6 +71,7 @@ def _document(association: str, rule: str) -> dict[str, object]:
 
 ROUTES = (
     Route("GET", f"{_GROUP}/{RULES}/{{rule}}/associations", list_associations),
+    Route("GET", _OF_VM, list_of_vm),
     Route("PUT", _ASSOCIATION, put_association),
     Route("DELETE", _ASSOCIATION, delete_association),
 )

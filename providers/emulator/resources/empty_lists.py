@@ -27,8 +27,7 @@ TYPES = {
     "Microsoft.Cache": "redis",
     "Microsoft.Cdn": "profiles",
     "Microsoft.CognitiveServices": "accounts",
-    "Microsoft.Compute": "capacityReservationGroups diskAccesses diskEncryptionSets hostGroups "
-    "restorePointCollections",
+    "Microsoft.Compute": "diskAccesses diskEncryptionSets hostGroups restorePointCollections",
     "Microsoft.Consumption": "budgets usageDetails",
     "Microsoft.ContainerInstance": "containerGroups",
     "Microsoft.ContainerRegistry": "registries",

@@ -39,8 +39,7 @@ _POLICY = ("protectFromScaleIn", "protectFromScaleSetActions")
 def chosen(emulator: Emulator, record: ScaleSetRecord, ids: Sequence[str]) -> list[InstanceRecord]:
     """The VMs with these numbers that are not being deleted; all for ``*``. Raises ``ArmError`` for other names."""
     if not all(one.isdecimal() or one == "*" for one in ids):
-        text = "Virtual Machine Scale Set VM instanceId must be a number."
-        raise ArmError(400, "InvalidParameter", text, target="instanceId")
+        raise not_a_number()
     return [one for one in active_members(emulator, record) if {"*", instance_id(one)} & set(ids)]
 
 
@@ -52,6 +51,12 @@ def check_numbers(emulator: Emulator, record: ScaleSetRecord, ids: Sequence[str]
             and emulator.world.vms.member(record.ref, f"{record.ref.name}_{one}") is None
         ):
             raise not_active(one)
+
+
+def not_a_number() -> ArmError:
+    """A request names a VM where Azure wants its number."""
+    text = "Virtual Machine Scale Set VM instanceId must be a number."
+    return ArmError(400, "InvalidParameter", text, target="instanceId")
 
 
 def not_active(name: str) -> ArmError:

@@ -39,7 +39,7 @@ def check_refusals(url: str, vm_id: str) -> None:
     nonce = GUEST.request(f"{url}/notices/v1/nonce", {"type": PREEMPT})["nonce"]
     refused: list[tuple[Any, str]] = [
         ({"type": PREEMPT}, "403.*not signed"),
-        ({"type": PREEMPT, "signature": attested(vm_id, "0000000000")}, "403.*nonce"),
+        ({"type": PREEMPT, "signature": attested(vm_id, "0000000000")}, "403.*nonce.*cached"),
         ({"type": EARLY, "signature": attested(vm_id, nonce)}, "403.*nonce"),
         ({"type": PREEMPT, "signature": attested(vm_id, nonce, issuer="another")}, "403.*issuer"),
         ({"type": PREEMPT, "signature": attested("other", nonce)}, "404.*no Spot VM"),

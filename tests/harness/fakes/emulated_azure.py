@@ -57,16 +57,19 @@ class EmulatedCloud(RegionControls):
         region: SimulatedRegion | None = None,
         *,
         throttle: bool = True,
+        unhelpful: bool = False,
         options: ConnectionOptions | None = None,
     ) -> None:
         super().__init__(region or an_empty_region())
-        self.emulator = make_emulator(self.region, EmulatorSettings(speed=0, throttle=throttle))
+        settings = EmulatorSettings(speed=0, throttle=throttle, unhelpful=unhelpful)
+        self.emulator = make_emulator(self.region, settings)
         self.transport = FakeTransport(self._answer)
         default = ConnectionOptions(
             Rates(self.region.clock, published_limits=False), self.region.clock
         )
+        self.options = options or default
         self.provider = AzureProvider(
-            Endpoint(ORIGIN), options or default, transports=lambda _endpoint: self.transport
+            Endpoint(ORIGIN), self.options, transports=lambda _endpoint: self.transport
         )
 
     def _answer(self, sent: SentRequest) -> Reply:
