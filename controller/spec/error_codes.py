@@ -164,7 +164,7 @@ MEANINGS: dict[Code, str] = {
     Code.DUPLICATE_ENTRY: "A list contains the same entry twice.",
     Code.FIELDS_EXCLUDE: "Fields exclude each other, or none of several alternative fields is given.",
     Code.MALFORMED_TIME: "A time is neither a date nor in RFC 3339 format with an offset.",
-    Code.NO_EFFECT_YET: "The field has no effect yet (a warning).",
+    Code.NO_EFFECT_YET: "Azure does not allow what the field asks for in this fleet (a warning).",
     Code.NO_EFFECT: "The field has no effect together with the rest of the spec (a warning).",
     Code.FLEET_NAME: "The name of a fleet or pool breaks the naming rules.",
     Code.RESOURCE_NAME: "Azure does not accept the resource name.",

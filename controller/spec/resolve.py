@@ -206,6 +206,7 @@ def _pool(document: FleetDocument, view: PoolView, payloads: Mapping[Path, str])
         has_selected_sizes=view.requirements is not None,
         template=_template(view, payloads),
         subnets=(view.template and view.template.network.subnets) or (),
+        nat_rules=_nat_rules(view),
         spot=_spot(view),
         size_allocation=values.SizeAllocation(allocation or "Ranked"),
         autoscale=resolve_autoscale(view.autoscale) if view.autoscale else None,
@@ -230,6 +231,12 @@ def _template(view: PoolView, payloads: Mapping[Path, str]) -> values.Template:
         os=view.template.os,
         identity_ids=view.template.identity.user_assigned,
     )
+
+
+def _nat_rules(view: PoolView) -> tuple[tuple[str, ...], ...]:
+    nics = (view.template.network, *view.template.nics) if view.template else ()
+    rules = tuple(nic.inbound_nat_rules for nic in nics)
+    return rules if any(rules) else ()
 
 
 def _spot(view: PoolView) -> values.Spot | None:

@@ -50,6 +50,7 @@ def _texts(fleet: Fleet) -> Iterator[str]:
         yield fleet.migration.source
     for pool in fleet.pools:
         yield from pool.template.identity_ids
+        yield from (rule for rules in pool.nat_rules for rule in rules)
         yield from _texts_in(pool.template.document, [])
 
 

@@ -12,6 +12,7 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.locks import describe_scope, read_only_lock
 from controller.core.stateful import documents, record
 from controller.core.stateful.names import DiskName, disk_named, unusable_zone
+from controller.core.stateful.nat_rules import with_nat_rules
 from providers.slots import ResourceState
 
 if TYPE_CHECKING:
@@ -99,7 +100,8 @@ def take_inventory(context: PlanningContext, slot: Slot, template: Template) -> 
         is_given_up = moves and not has_begun and may_start_empty(context, slot)
         snapshot = None if is_given_up else snapshot
         disks.append(Disk(name, wanted, disk, name in used, snapshot, moves, is_given_up))
-    return Inventory(slot, tuple(disks), documents.kept_nics(fleet, template, slot), resources)
+    nics = with_nat_rules(documents.kept_nics(fleet, template, slot), fleet, slot, context.observed)
+    return Inventory(slot, tuple(disks), nics, resources)
 
 
 def _is_lost(context: PlanningContext, slot: Slot, disk: SlotResource) -> bool:

@@ -1,6 +1,6 @@
 """The network profile: interfaces that Azure creates and deletes together with the VM.
 
-Such inline interfaces require a ``networkApiVersion`` and do not support inbound NAT rules.
+Such inline interfaces require a ``networkApiVersion`` and do not support inbound NAT rules; only the NICs of slots get those.
 """
 
 from __future__ import annotations

@@ -18,6 +18,7 @@ from pydantic.alias_generators import to_camel
 from pydantic_core import PydanticCustomError
 
 from controller.spec.error_codes import Code
+from controller.spec.values import SLOT
 from controller.spec.yaml.text import character_name
 from providers.companions import RULES, VAULTS, is_id_of
 from providers.limits import RESERVED_USER_NAMES
@@ -157,6 +158,14 @@ def arm_id(kind: str, *endings: str) -> tuple[AfterValidator, WithJsonSchema]:
     return AfterValidator(_arm_id(kind, *endings)), WithJsonSchema(schema)
 
 
+def _nat_rule(value: str) -> str:
+    """Check the id of a rule, whose name may have the placeholder for the slot."""
+    balancer, slash, name = value.rpartition("/")
+    check = _arm_id("an inbound NAT rule", "inboundNatRules")
+    check(balancer + slash + name.replace(SLOT, "1"))
+    return value
+
+
 def _exact_id(noun: str, kind: str) -> tuple[AfterValidator, WithJsonSchema]:
     """Build a validator for an id that becomes the path of requests, so that it must have exactly one form."""
     form = f"/subscriptions/<guid>/resourceGroups/<group>/providers/{kind}/<name>"
@@ -190,7 +199,7 @@ _SUBNET = arm_id("a subnet", "subnets")
 _SECURITY_GROUP = arm_id("a network security group", "networkSecurityGroups")
 _APPLICATION_GROUP = arm_id("an application security group", "applicationSecurityGroups")
 _POOL = arm_id("a backend address pool", "backendAddressPools")
-_NAT_RULE = arm_id("an inbound NAT rule", "inboundNatRules")
+_NAT_RULE = AfterValidator(_nat_rule), arm_id("an inbound NAT rule", "inboundNatRules")[1]
 _PREFIX = arm_id("a public IP prefix", "publicIPPrefixes")
 _ENCRYPTION_SET = arm_id("a disk encryption set", "diskEncryptionSets")
 _IDENTITY = arm_id("a user-assigned identity", "userAssignedIdentities")

@@ -44,7 +44,7 @@ class Interface(SpecModel):
     application_gateway_backend_pools: ListOf[BackendPoolId] = ()
     """ARM ids of backend pools of application gateways."""
     inbound_nat_rules: ListOf[NatRuleId] = ()
-    """ARM ids of inbound NAT rules that target a backend pool. No effect yet."""
+    """ARM ids of inbound NAT rules for single VMs, with `{slot}` for the slot. Azure allows them only with `address` in `identity.keep`."""
     accelerated_networking: bool | None = None
     """Accelerated networking (SR-IOV). Absent: Azure's default for the size."""
     ip_forwarding: bool = False

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from controller.spec.diagnostic import Severity
 from controller.spec.error_codes import Code
-from controller.spec.rules.view import Finding, duplicates, templates_of
+from controller.spec.rules.view import Finding, duplicates, pools_of, templates_of
+from controller.spec.values import SLOT
 from controller.spec.yaml.nodes import format_path
 
 if TYPE_CHECKING:
@@ -35,8 +36,10 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
         yield from _subnets(document, place, template)
         yield from _outbound(place, template.network)
         yield from _interface(place, template.network)
+        yield from _nat_rules(document, place, template.network)
         for index, nic in enumerate(template.nics):
             yield from _interface((*path, "nics", index), nic)
+            yield from _nat_rules(document, (*path, "nics", index), nic)
         for index, name in duplicates(nic.name for nic in template.nics):
             yield Finding(
                 Code.DUPLICATE_ENTRY,
@@ -128,13 +131,28 @@ def _interface(path: Path, interface: Interface) -> Iterator[Finding]:
                 f"duplicate entry in `{name}`",
                 "remove one of the entries",
             )
-    if interface.inbound_nat_rules:
+
+
+def _nat_rules(document: FleetDocument, path: Path, interface: Interface) -> Iterator[Finding]:
+    identity, place = document.spec.identity, (*path, "inboundNatRules")
+    if interface.inbound_nat_rules and not (identity and "address" in identity.keep):
         yield Finding(
             Code.NO_EFFECT_YET,
-            (*path, "inboundNatRules"),
-            "`inboundNatRules` has no effect yet: interfaces that are created with the VM do not "
-            "support it",
-            "create the rule for a backend pool, and list that pool; each VM then gets a port",
+            place,
+            "`inboundNatRules` is not possible here: Azure does not support it for interfaces that are "
+            "created with the VM",
+            "create the rule for a backend pool, and list that pool; each VM then gets a port. "
+            "Or use `identity`, whose slots keep their interfaces",
             severity=Severity.WARNING,
             at_key=True,
         )
+        return
+    for index, rule in enumerate(interface.inbound_nat_rules):
+        if SLOT not in rule and sum(one.replicas for one in pools_of(document)) > 1:
+            yield Finding(
+                Code.NO_EFFECT_YET,
+                (*place, index),
+                "a NAT rule can have only one interface, so only the first slot gets this one",
+                f"create a rule for each slot, and write `{SLOT}` in its name",
+                severity=Severity.WARNING,
+            )

@@ -10,11 +10,13 @@ import pytest
 
 from controller.engine.observe.nat_ports import read_ports
 from providers.errors import Rejected
+from providers.simulated.world import attachments
 from providers.simulated.world.companions import NatRange
-from tests.features.companions.companion_fleet import ARM_FIRST, CompanionFleet
+from tests.features.companions.companion_fleet import ARM_FIRST, CompanionFleet, short
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator
 from tests.harness.fakes.fake_arm import SentRequest
 from tests.harness.running_fleet import NETWORK, NEW, quick, vm
+from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.providers.region_setup import a_request
 
 if TYPE_CHECKING:
@@ -156,3 +158,43 @@ def test_slot_needs_no_second_port(connect: Any) -> None:
     fleet.edit(NEW)
     fleet.converge()
     assert fleet.images == {NEW: 2}
+
+
+def rules_of(fleet: SlotFleet) -> dict[str, list[str]]:
+    """The names of the NAT rules that the NIC of each slot has joined."""
+    found = {}
+    for slot in fleet.slots:
+        nic = attachments.stored(
+            fleet.region.world, f"{NETWORK}/networkInterfaces/web-slot{slot}-nic"
+        )
+        address = nic["properties"]["ipConfigurations"][0]["properties"]
+        found[slot] = [short(one["id"]) for one in address.get("loadBalancerInboundNatRules", ())]
+    return found
+
+
+def with_rules(*names: str) -> dict[str, Any]:
+    """A template whose NIC joins these NAT rules."""
+    found = with_disks()
+    found["network"]["inboundNatRules"] = [f"{BALANCER}/inboundNatRules/{one}" for one in names]
+    return found
+
+
+def test_nics_of_slots_join_their_rules() -> None:
+    """Each slot gets its own rule, only the first one a rule without `{slot}`, and none a rule that serves a pool."""
+    fleet = SlotFleet(replicas=0, template=with_rules("ssh-{slot}", "admin", "all"))
+    fleet.scenario(nat_rules=(NatRange("all", POOL, 50000, 50009),))
+    fleet.edit(replicas=2)
+    fleet.converge()
+    assert rules_of(fleet) == {"1": ["ssh-1", "admin"], "2": ["ssh-2"]}
+
+
+@ARM_FIRST
+def test_edit_of_rules_replaces_no_vm(connect: Any) -> None:
+    """A new rule, like one that an earlier version ignored, replaces no VM, and is joined before the next VM of the slot."""
+    fleet = SlotFleet(connect=connect, replicas=2)
+    fleet.edit(template=with_rules("ssh-{slot}"))
+    fleet.run(5)
+    assert not fleet.sent("create", "delete")
+    fleet.ask(fleet.slots["2"].name)
+    fleet.converge()
+    assert rules_of(fleet)["2"] == ["ssh-2"]
