@@ -36,6 +36,8 @@ def observed_lock(level: LockLevel, scope: str, name: str, notes: str) -> Lock:
 
 def locked_instance(ref: ScaleSetRef, lock: Lock) -> str | None:
     """Return the instance for which Evenkeel has created a lock in this fleet; None for any other lock."""
+    if not lock.name:
+        return None
     instance = lock.scope.rpartition("/")[2]
     own = managed_lock(ref, instance)
     is_unchanged = (lock.level, lock.name, lock.notes) == (own.level, own.name, own.notes)

@@ -46,11 +46,13 @@ from providers.base import (
     Extension,
     Health,
     Instance,
+    LockChange,
     PowerState,
     ProvisioningState,
     ScaleSet,
     TagChange,
 )
+from providers.managed_locks import locked_instance, managed_lock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -58,7 +60,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.observed import Member, Memory, Observed
     from controller.core.model.steps import Plan, Step
-    from providers.base import Catalog, OrphanedResource
+    from providers.base import Catalog, Lock, OrphanedResource
 
 EXACT_WORK = 3_000
 """Passes times VMs after which the remaining replacements are forecast at once: each takes several passes."""
@@ -233,6 +235,7 @@ def _carried_out(fleet: Fleet, observed: Observed, plan: Plan, when: datetime) -
         exists=scale_set is not None,
         scale_set=scale_set,
         members=(*members, *created),
+        locks=_locks(fleet, observed, plan),
         catalog=_catalog(fleet, observed, gone, created),
         serials=Serials(following, following),
         reserved_at=None,
@@ -240,6 +243,15 @@ def _carried_out(fleet: Fleet, observed: Observed, plan: Plan, when: datetime) -
         orphans=_orphans(fleet, observed, plan),
         slots=slot_forecast.carried_out(fleet, observed, plan),
     )
+
+
+def _locks(fleet: Fleet, observed: Observed, plan: Plan) -> tuple[Lock, ...] | None:
+    if observed.locks is None or not plan.lock_changes:
+        return observed.locks
+    changes = {step.instance: step.request for step in plan.lock_changes}
+    kept = (one for one in observed.locks if locked_instance(fleet.ref, one) not in changes)
+    added = (name for name, change in changes.items() if change is LockChange.ADD)
+    return (*kept, *(managed_lock(fleet.ref, name) for name in added))
 
 
 def _catalog(

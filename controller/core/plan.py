@@ -48,7 +48,7 @@ from controller.core.lifecycle import (
 )
 from controller.core.migration import planning as migration
 from controller.core.placement import subnet_choice
-from controller.core.protection import admission, takeover
+from controller.core.protection import admission, managed_locks, takeover
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
@@ -297,6 +297,9 @@ PHASES = (
         cost.update_record,
         applies=cost.is_in_use,
     ),
+    # After the deletion of the fleet, which announces that of the scale set only if nothing is blocked.
+    PlanPhase("create and remove locks", Mode.DELETING | Mode.NORMAL, managed_locks.plan_locks),
+    PlanPhase("report locks that stay", Mode.OBSERVE_ONLY, managed_locks.report_kept_locks),
     # After the deletion of the fleet: it withdraws that of the scale set until the last hook has answered.
     PlanPhase(
         "call the hooks for VMs that are gone",

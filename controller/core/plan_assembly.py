@@ -20,6 +20,7 @@ from controller.core.model.steps import (
     Install,
     Operate,
     Plan,
+    SetLock,
     SpreadReport,
     Tag,
 )
@@ -51,6 +52,9 @@ def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None
     live = context.by_phase.live
     others = [step for step in draft.steps if not isinstance(step, Create)]
     changed = {step.instance for step in others if isinstance(step, _CHANGES)}
+    if locked := {step.instance for step in others if isinstance(step, SetLock)}:
+        # A lock can outlast its VM.
+        changed |= locked & {member.name for member in live}
     touched = changed | {member.name for member in draft.deleted}
     if with_role := context.observed.with_role:
         touched -= {member.name for member in with_role} - {one.name for one in live}

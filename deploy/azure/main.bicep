@@ -31,6 +31,9 @@ param drainLoadBalancers bool = false
 @description('Allow snapshots of disks, for fleets with `identity.otherZone: Snapshot`. This also allows reading all disks in resourceGroups.')
 param copyDisks bool = false
 
+@description('Allow the creation and removal of locks in resourceGroups, for fleets with `protection.manageLocks`. Azure cannot limit this to the locks of Evenkeel.')
+param manageLocks bool = false
+
 @description('Existing resource groups with data collection rules that specs name in `dataCollectionRules`.')
 param ruleResourceGroups array = []
 
@@ -100,6 +103,7 @@ module permissions 'permissions.bicep' = {
     deleteScaleSets: deleteScaleSets
     drainLoadBalancers: drainLoadBalancers
     copyDisks: copyDisks
+    manageLocks: manageLocks
     ruleResourceGroups: ruleResourceGroups
     vaultResourceGroups: vaultResourceGroups
     migrationResourceGroups: migrationResourceGroups

@@ -26,6 +26,9 @@ param drainLoadBalancers bool = false
 @description('Allow snapshots of disks, for fleets with `identity.otherZone: Snapshot`. This also allows reading all disks in resourceGroups.')
 param copyDisks bool = false
 
+@description('Allow the creation and removal of locks in resourceGroups, for fleets with `protection.manageLocks`. Azure cannot limit this to the locks of Evenkeel.')
+param manageLocks bool = false
+
 @description('Existing resource groups with data collection rules that specs name in `dataCollectionRules`.')
 param ruleResourceGroups array = []
 
@@ -39,6 +42,7 @@ var planGroups = empty(pullRequestPrincipalId) ? [] : union(resourceGroups, netw
 var endingGroups = deleteScaleSets ? resourceGroups : []
 var drainGroups = drainLoadBalancers ? networkResourceGroups : []
 var snapshotGroups = copyDisks ? resourceGroups : []
+var lockGroups = manageLocks ? resourceGroups : []
 var monitoringGroups = empty(ruleResourceGroups) ? [] : union(resourceGroups, ruleResourceGroups)
 var readers = empty(pullRequestPrincipalId) ? [principalId] : [principalId, pullRequestPrincipalId]
 
@@ -88,6 +92,13 @@ module snapshotRole 'role.bicep' = {
   name: 'evenkeel-snapshot-role'
   params: {
     role: loadJsonContent('snapshot-role.json')
+  }
+}
+
+module lockRole 'role.bicep' = {
+  name: 'evenkeel-lock-role'
+  params: {
+    role: loadJsonContent('lock-role.json')
   }
 }
 
@@ -161,6 +172,15 @@ module snapshotAssignments 'assignment.bicep' = [for name in snapshotGroups: {
   params: {
     principalId: principalId
     roleDefinitionId: snapshotRole.outputs.id
+  }
+}]
+
+module lockAssignments 'assignment.bicep' = [for name in lockGroups: {
+  name: 'evenkeel-lock-${uniqueString(name)}'
+  scope: resourceGroup(name)
+  params: {
+    principalId: principalId
+    roleDefinitionId: lockRole.outputs.id
   }
 }]
 

@@ -100,6 +100,17 @@ def test_pools_of_networks_need_consent() -> None:
     assert "drainRole.outputs" in block(text, text.index("for name in drainGroups:"))
 
 
+def test_locks_need_consent() -> None:
+    """Only the role for locks can change locks, and it is assigned only with ``manageLocks``."""
+    text = template("permissions.bicep")
+    able = [one.stem for one in AZURE.glob("*.json") if "locks/delete" in one.read_text()]
+    assert able == ["lock-role"]
+    assert all("param manageLocks bool = false" in one for one in (text, template("main.bicep")))
+    assert "var lockGroups = manageLocks ? resourceGroups : []" in text
+    assert text.count("lockRole.outputs") == 1
+    assert "lockRole.outputs" in block(text, text.index("for name in lockGroups:"))
+
+
 @pytest.mark.parametrize("path", TEMPLATES, ids=lambda path: path.name)
 def test_names_are_unique(path: Path) -> None:
     """Roles have different names in each subscription, and assignments for each principal.

@@ -1,7 +1,7 @@
 """Build the field reference ``docs/spec.md`` from the JSON Schema.
 
 Types, limits and defaults come from the models, descriptions from the docstrings of their fields.
-Fields without effect are listed in this module; a test compares the list with the fields that the
+Fields that only validation uses are listed in this module; a test compares the list with the fields that the
 code reads.
 """
 
@@ -20,13 +20,6 @@ if TYPE_CHECKING:
 
 _Schema: TypeAlias = "Mapping[str, Json]"
 
-WITHOUT_EFFECT: Mapping[str, str] = {
-    "Protection.manageLocks": "Evenkeel does not create locks, but it never deletes the listed instances",
-    "Network.inboundNatRules": "network interfaces that are created with the VM do not support NAT rules",
-    "Nic.inboundNatRules": "network interfaces that are created with the VM do not support NAT rules",
-}
-"""Fields that are accepted but have no effect yet, and why."""
-
 AT_VALIDATION: Mapping[str, str] = {
     "Quorum.voters": "the planner counts the existing VMs",
     "Quorum.zoneLossSafe": "with either value, replacements and scale-ins keep a majority outside each zone",
@@ -34,7 +27,6 @@ AT_VALIDATION: Mapping[str, str] = {
 """Fields that are used only when a spec is validated, and what the planner does instead."""
 
 _SECOND_TEMPLATE = "spec.pools[].template."
-_NO_EFFECT_SUFFIX = " No effect yet."
 
 _INTRODUCTION = """\
 # Spec reference
@@ -46,7 +38,6 @@ lists the error codes.
 
 - *required*: the field must be set.
 - *absent*: the field is optional and has no default value. Its description says what applies without it.
-- **No effect yet**: the field is accepted, but this version ignores it. `evenkeel validate` warns (`EK0210`) where this could matter.
 
 ## Sections
 """
@@ -138,10 +129,8 @@ def _section_lines(section: _Section, sections: Mapping[str, _Section]) -> Itera
 
 
 def _meaning(section: str, field: str, schema: _Schema) -> str:
-    text = str(schema.get("description", "")).removesuffix(_NO_EFFECT_SUFFIX)
+    text = str(schema.get("description", ""))
     key = f"{section}.{field}"
-    if key in WITHOUT_EFFECT:
-        text += f" **No effect yet**: {WITHOUT_EFFECT[key]}."
     if key in AT_VALIDATION:
         text += f" Used for validation only: {AT_VALIDATION[key]}."
     return text.replace("|", "\\|").replace("\n", " ")

@@ -16,7 +16,7 @@ from controller.cli.main import cli
 from controller.spec.error_codes import Code
 from tests.docs.pages import DOCS, ROOT, rows
 from tests.docs.proofs import names_in, proofs
-from tests.docs.spec_reference import WITHOUT_EFFECT, field_paths
+from tests.docs.spec_reference import field_paths
 
 LETTERS = {"A": 11, "B": 18, "C": 14, "D": 6, "E": 7, "F": 5, "G": 13, "H": 5, "I": 36}
 """How many rows each section has."""
@@ -95,11 +95,9 @@ def test_supported_features_have_tests(row: Row) -> None:
 
 @pytest.mark.parametrize("row", ROWS, ids=of_row)
 def test_fields_exist(row: Row) -> None:
-    """Each field and command that a row names exists, and no field of a row is without effect."""
+    """Each field and command that a row names exists."""
     assert set(row.fields) <= known_fields()
     assert all(is_command(one) for one in row.asked if one not in row.fields)
-    idle = {one.rpartition(".")[2] for one in WITHOUT_EFFECT}
-    assert not idle & {field.rpartition(".")[2] for field in row.fields}
 
 
 @pytest.mark.parametrize("row", ROWS, ids=of_row)

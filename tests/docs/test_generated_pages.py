@@ -13,7 +13,7 @@ from controller.cli.output.exit_codes import Exit
 from controller.spec import values
 from tests.docs.commands_reference import commands_reference
 from tests.docs.pages import DOCS, ROOT, rows
-from tests.docs.spec_reference import AT_VALIDATION, WITHOUT_EFFECT, field_paths, spec_reference
+from tests.docs.spec_reference import AT_VALIDATION, field_paths, spec_reference
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.slow
 
 UNUSED = {
-    "Fleet.manage_locks": "Protection.manageLocks",
     "Quorum.voters": "Quorum.voters",
     "Quorum.zone_loss_safe": "Quorum.zoneLossSafe",
 }
@@ -56,7 +55,7 @@ def test_paths_of_nested_fields() -> None:
 
 
 def test_unused_fields_are_marked() -> None:
-    """Exactly the fields that nothing outside of ``controller/spec`` reads are documented as without effect."""
+    """Exactly the fields that nothing outside of ``controller/spec`` reads are documented as used for validation only."""
     written = [
         (kind.__name__, field.name)
         for kind in vars(values).values()
@@ -66,7 +65,7 @@ def test_unused_fields_are_marked() -> None:
     read = _attributes_read()
     idle = {f"{kind}.{name}" for kind, name in written if name not in read}
     assert idle == set(UNUSED)
-    assert set(UNUSED.values()) <= {*WITHOUT_EFFECT, *AT_VALIDATION}
+    assert set(UNUSED.values()) <= set(AT_VALIDATION)
 
 
 def _attributes_read() -> set[str]:

@@ -302,7 +302,6 @@ WARNINGS = [
     (('    sshPublicKeys: ["ssh-ed25519 AAAA ops"]\n', ""), "EK0612", (21, 3)),
     (("  replicas: 6", "  replicas: 6\n  quorum: {voters: 4}"), "EK0701", (12, 3)),
     (("  replicas: 6", "  replicas: 6\n  quorum: {}"), "EK0701", (12, 3)),
-    (("  replicas: 6", "  replicas: 6\n  protection: {manageLocks: true}"), "EK0210", (12, 29)),
     (("  placement:\n", "  placement:\n    weights: {1: 3, 2: 3, 3: 3}\n"), "EK0211", (13, 5)),
     (
         ("  replicas: 6", "  replicas: 6\n  suspend: " + SUSPENSION.format("rebalance")),

@@ -49,6 +49,7 @@ _DONE = {
     Verb.CREATE: "creation",
     Verb.DELETE: "deletion",
     Verb.TAG: "tag change",
+    Verb.LOCK: "lock change",
     Verb.MARK: "deletion mark",
     Verb.APPROVE: "recorded approval",
     Verb.DELETE_SET: "scale set deletion",

@@ -183,6 +183,7 @@ def _in_progress(report: PassReport, plan: Plan) -> list[str]:
         (creating, "creating {}", "VM"),
         (deleting, "deleting {}", "VM"),
         (started.get(Verb.TAG, set()) - copies, "tagging {}", "VM"),
+        (started.get(Verb.LOCK, set()), "changing {}", "lock"),
         (installing, "installing extensions on {}", "VM"),
         (started.get(Verb.SWEEP, set()), "cleaning up {}", "orphaned resource"),
     )

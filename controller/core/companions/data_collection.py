@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.companions import records
 from controller.core.companions.work import name_of
 from controller.core.model.companions import CompanionStep
+from controller.core.protection.locks import deletion_lock
 from providers.companions import RULES, Associate, Dissociate
 
 if TYPE_CHECKING:
@@ -53,7 +54,14 @@ def _remove(work: Work, rule: str, listing: Listing) -> None:
     why = f"remove the association with {_NOUN} {name_of(rule)}, which the spec no longer has"
     own = [one for one in work.observed.managed if not one.adopted]
     for member in own:
-        if work.vm_id(member.name) in present and not work.is_leaving(member):
+        if work.vm_id(member.name) not in present or work.is_leaving(member):
+            continue
+        # A lock on a VM also forbids the deletion of its parts.
+        if deletion_lock(work.vm_id(member.name), work.observed.locks or ()):
+            work.notes.append(
+                f"{member.name} keeps its association with {_NOUN} {name_of(rule)} while it is locked"
+            )
+        else:
             work.add(CompanionStep(Dissociate(member.name, rule, name), "RuleRemoved", why), _NOUN)
     if not any(work.vm_id(one.name) in present for one in own):
         work.finished.add(rule.lower())

@@ -117,6 +117,18 @@ def refusal_of_tags(memory: Memory, name: str) -> FailedRequest | None:
     return failure_of(memory, f"{name}/tags", Action.UPDATE)
 
 
+def after_lock(memory: Memory, name: str, refusal: str, now: datetime) -> Memory:
+    """Remember why Azure has refused to change the lock of a VM; without a ``refusal``, that it has not."""
+    subject, until = f"{name.lower()}/lock", now + RETRY_AFTER_REFUSAL
+    failure = FailedRequest(subject, Action.UPDATE, now, until, refusal, is_refusal=True)
+    return after_request(memory, subject, failure if refusal else None)
+
+
+def refusal_of_lock(memory: Memory, name: str) -> FailedRequest | None:
+    """Return the latest refusal to change the lock of a VM."""
+    return failure_of(memory, f"{name.lower()}/lock", Action.UPDATE)
+
+
 def tags_digest(fleet: Fleet) -> str:
     """Identify the tags of a spec."""
     return hashlib.sha256(repr(sorted(fleet.tags.items())).encode()).hexdigest()[:8]

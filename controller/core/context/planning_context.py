@@ -26,6 +26,7 @@ from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.spread import Cell, Layout
 from controller.core.protection import deletion_blockers
+from controller.core.protection.managed_locks import being_unlocked
 from providers.base import Priority
 from providers.moved import forward
 
@@ -343,7 +344,7 @@ def build_context(
         now=now,
         open_serials=window,
         blockers=deletion_blockers.find_deletion_blockers(
-            fleet, observed, window, now
+            fleet, observed, window, now, being_unlocked(fleet, observed, memory, now)
         ).with_adopted(adopting),
         topology=read_topology(fleet, observed.catalog),
         by_phase=_sort(

@@ -16,6 +16,7 @@ from controller.core.guard import (
     autoscale,
     cleanup,
     disruption,
+    locks,
     migration,
     numbers,
     promises,
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
-    from providers.base import Instance
+    from providers.base import Instance, Lock
 
 
 def check(
@@ -74,14 +75,14 @@ def _victims(proposal: Proposal) -> Iterator[str]:
         elif not member.owned:
             yield f"{name} would be deleted but is not managed by this fleet"
         else:
-            yield from _protection(fleet, observed, member, proposal.now)
+            yield from _protection(proposal, member)
             if _may_still_be_created(name, serials):
                 yield f"{name} would be deleted while its creation may still be in progress"
 
 
-def _protection(fleet: Fleet, observed: Observed, member: Member, now: datetime) -> Iterator[str]:
+def _protection(proposal: Proposal, member: Member) -> Iterator[str]:
     """No hold, protection policy or lock applies to a VM that is deleted."""
-    name = member.name
+    fleet, observed, now, name = proposal.fleet, proposal.observed, proposal.now, member.name
     by_spec = {held.lower(): hold for held, hold in fleet.holds.items()}
     on_all = parse_hold(observed.scale_set.tags.get(HOLD)) if observed.scale_set else None
     for hold in (member.hold, by_spec.get(name.lower()), on_all):
@@ -91,7 +92,7 @@ def _protection(fleet: Fleet, observed: Observed, member: Member, now: datetime)
         yield f"{name} would be deleted but is protected from scale-in"
     # Azure itself does not stop every such deletion: a batch deletion is a POST, which CanNotDelete does not cover.
     resources = [fleet.ref.instance_id(name), fleet.ref.id, *member.instance.resources]
-    if _is_locked(observed, resources):
+    if _is_locked(locks.remaining(proposal), resources):
         yield f"{name} would be deleted but is locked"
 
 
@@ -102,10 +103,10 @@ def _may_still_be_created(name: str, serials: OpenSerials) -> bool:
     return is_open and not serials.can_close
 
 
-def _is_locked(observed: Observed, resources: Sequence[str]) -> bool:
+def _is_locked(found: Sequence[Lock], resources: Sequence[str]) -> bool:
     """Whether a lock is on one of the resources, above it or below it."""
     ids = [one.strip("/").lower() + "/" for one in resources]
-    scopes = [lock.scope.strip("/").lower() + "/" for lock in observed.locks or ()]
+    scopes = [lock.scope.strip("/").lower() + "/" for lock in found]
     return any(one.startswith(scope) or scope.startswith(one) for scope in scopes for one in ids)
 
 
@@ -204,7 +205,7 @@ def _set_deletion(fleet: Fleet, observed: Observed) -> Iterator[str]:
         yield f"the scale set would be deleted with {len(observed.members)} VMs in it"
     if observed.locks is None:
         yield "the scale set would be deleted although the locks could not be read"
-    if _is_locked(observed, [fleet.ref.id]):
+    if _is_locked(observed.locks or (), [fleet.ref.id]):
         yield "the scale set would be deleted but is locked"
 
 
@@ -304,6 +305,7 @@ RULES: tuple[Callable[[Proposal], Iterator[str]], ...] = (
     stateful.check,
     migration.check,
     cleanup.check,
+    locks.check,
     quorum.check_confirmed,
     guard_companions.violations,
 )

@@ -63,6 +63,7 @@ def planned_changes(plan: Plan) -> str:
     steps = [step for step in plan.steps if step.reason is not Reason.RECORD_COPIED]
     rest = [step for step in steps if type(step) is not Create]
     changed = {step.instance for step in rest if isinstance(step, (Tag, Install, Operate, Traffic))}
+    changed |= {step.instance for step in plan.lock_changes} - set(plan.victims)
     counts = (
         (len(steps) - len(rest), "to create"),
         (len(set(plan.victims) - held), "to delete"),

@@ -45,6 +45,8 @@ class Reason(StrEnum):
     MIGRATION = "Migration"
     QUARANTINE = "QuarantineEnded"
     RECORD_COPIED = "RecordCopied"
+    PROTECTION = "Protection"
+    PROTECTION_ENDED = "ProtectionEnded"
 
 
 REPLACEMENTS = frozenset(

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from controller.core.model.hooks import HookCall
     from controller.core.model.prices import PlanCost
     from controller.spec.values import Action, WantedCount
-    from providers.base import Operation, Priority
+    from providers.base import LockChange, Operation, Priority
     from providers.slots import DiskGrowth, ResourceRequest
 
 FieldDrift: TypeAlias = disruptions.FieldDrift
@@ -115,6 +115,16 @@ class Tag:
 
     instance: str
     tags: Mapping[str, str | None]
+    reason: Reason
+    why: str
+
+
+@dataclass(frozen=True, slots=True)
+class SetLock:
+    """Create or remove Evenkeel's own lock on one VM."""
+
+    instance: str
+    request: LockChange
     reason: Reason
     why: str
 
@@ -227,6 +237,7 @@ Step: TypeAlias = (
     | Create
     | Delete
     | Tag
+    | SetLock
     | MarkSet
     | DeleteSet
     | Install
@@ -416,6 +427,11 @@ class Plan:
     def deletes(self) -> tuple[Delete, ...]:
         """The deletions, in the order in which they are sent."""
         return tuple([step for step in self.steps if type(step) is Delete])
+
+    @property
+    def lock_changes(self) -> tuple[SetLock, ...]:
+        """The creations and removals of locks."""
+        return tuple([step for step in self.steps if type(step) is SetLock])
 
     @property
     def installs(self) -> tuple[Install, ...]:

@@ -15,6 +15,7 @@ from controller.core.protection import suspension
 from controller.core.protection.locks import MemberLocks, describe_scope, scale_set_deletion_lock
 from controller.core.stateful.names import disk_named, nic_slot
 from controller.spec.values import Process
+from providers.managed_locks import locked_instance
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -35,6 +36,11 @@ class DeletionBlocker:
     until: datetime | None = None
 
 
+_OWN_LOCK = DeletionBlocker(
+    Prevented.LOCKED, "CanNotDelete lock on the VM, left from a protection that has ended"
+)
+
+
 @dataclass(frozen=True, slots=True)
 class DeletionBlockers:
     """The blocker of each VM that must not be deleted, by VM name."""
@@ -52,11 +58,22 @@ class DeletionBlockers:
 
 
 def find_deletion_blockers(
-    fleet: Fleet, observed: Observed, serials: OpenSerials, now: datetime
+    fleet: Fleet,
+    observed: Observed,
+    serials: OpenSerials,
+    now: datetime,
+    being_unlocked: frozenset[str] = frozenset(),
 ) -> DeletionBlockers:
-    """Check each VM of the fleet. If several reasons apply, the first of the list below is reported."""
+    """Check each VM of the fleet. If several reasons apply, the first of the list below is reported.
+
+    Evenkeel's own locks on the VMs in ``being_unlocked`` do not count.
+    """
     found: dict[str, DeletionBlocker] = {}
-    member_locks = MemberLocks(fleet.ref, observed.locks or ())
+    own = {
+        lock: name for lock in observed.locks or () if (name := locked_instance(fleet.ref, lock))
+    }
+    member_locks = MemberLocks(fleet.ref, (one for one in observed.locks or () if one not in own))
+    with_own_lock = {name.lower() for name in own.values()} - being_unlocked
     by_spec = {name.lower(): hold for name, hold in fleet.holds.items()}
     on_all = scale_set_hold(observed)
     suspended = _suspended(fleet, now)
@@ -70,6 +87,7 @@ def find_deletion_blockers(
             _unreadable(observed)
             or _locked(fleet.ref, member_locks.lock_of(member))
             or _held((member.hold, by_spec.get(member.name.lower()), on_all), now)
+            or (_OWN_LOCK if member.name.lower() in with_own_lock else None)
             or _protected(member)
             or (_with_part_of_slot(fleet.ref, member) if fleet.identity else None)
             or suspended

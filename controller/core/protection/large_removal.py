@@ -26,6 +26,7 @@ from controller.core.model.tags import APPROVED, SCALED_IN, SUBSTITUTE_FOR, pars
 from controller.core.protection import approval_tokens
 from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
+from controller.core.protection.managed_locks import unwanted_locks
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -236,7 +237,8 @@ def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, i
     pools = assign_pools(fleet, observed.owned, now)
     in_pools = [one.name for one in active if fleet.absent or one.name in pools]
     serials = read_open_serials(fleet, observed)
-    blockers = find_deletion_blockers(fleet, observed, serials, now).by_name
+    unlocked = frozenset(map(str.lower, unwanted_locks(fleet, observed, now)))
+    blockers = find_deletion_blockers(fleet, observed, serials, now, unlocked).by_name
     protected = sum(name in blockers and blockers[name].reason in _LASTING for name in in_pools)
     return len(active) - len(in_pools), protected
 

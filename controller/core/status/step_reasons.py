@@ -15,6 +15,7 @@ from controller.core.model.steps import (
     MarkSet,
     Operate,
     Prepare,
+    SetLock,
     Sweep,
     Tag,
     Traffic,
@@ -34,6 +35,7 @@ _VERBS = {
     Create: "create",
     Delete: "delete",
     Tag: "tag",
+    SetLock: "lock",
     Install: "operate",
     Operate: "operate",
     Traffic: "traffic",
@@ -85,7 +87,7 @@ def _of(step: Step) -> Iterator[tuple[tuple[str, str], StepReason]]:
         case Delete():
             for victim in step.victims:
                 yield (verb, victim.instance), StepReason(reason, victim.why)
-        case Tag() | Install() | Operate() | Traffic() | Migrate():
+        case Tag() | SetLock() | Install() | Operate() | Traffic() | Migrate():
             yield (verb, step.instance), StepReason(reason, step.why)
         case Sweep() | Prepare():
             yield (verb, step.name), StepReason(reason, step.why)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.model.disruptions import Migrate
-from controller.core.model.steps import Install, Operate, Prepare, Sweep, Tag, Traffic
+from controller.core.model.steps import Install, Operate, Prepare, SetLock, Sweep, Tag, Traffic
 from controller.core.status.step_reasons import StepReason
 from providers.base import InstallExtension, TagChange, TrafficChange
 from providers.middleware import Call
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Step
     from providers.middleware import Change
 
-_WithRequest: TypeAlias = Tag | Install | Operate | Traffic | Migrate | Sweep | Prepare
+_WithRequest: TypeAlias = Tag | SetLock | Install | Operate | Traffic | Migrate | Sweep | Prepare
 
 
 def reason_for(change: Change, name: str, steps: Sequence[Step]) -> StepReason | None:

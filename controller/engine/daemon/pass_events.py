@@ -52,6 +52,7 @@ _HEALTHY = frozenset({Phase.RUNNING})
 _ACTION_EVENTS: Mapping[Verb, EventReason] = {
     Verb.ENSURE_SET: EventReason.SET_CREATED,
     Verb.TAG: EventReason.CHANGED,
+    Verb.LOCK: EventReason.CHANGED,
     Verb.COMPANION: EventReason.CHANGED,
     Verb.OPERATE: EventReason.CHANGED,
     Verb.CREATE: EventReason.CREATED,

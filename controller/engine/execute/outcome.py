@@ -34,6 +34,7 @@ class Verb(StrEnum):
     ENSURE_SET = "ensureSet"
     RESERVE = "reserve"
     TAG = "tag"
+    LOCK = "lock"
     DELETE = "delete"
     CREATE = "create"
     SETTLE = "settle"

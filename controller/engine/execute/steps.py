@@ -7,7 +7,7 @@ The order of the steps makes a crash at any point harmless:
 3. Add or remove the mark of a fleet that is being deleted. No VM is deleted in the same pass.
 4. Reserve serial numbers if the plan needs more. A name is used only after it was reserved, and a
    changed count only after it was recorded.
-5. Change tags of VMs, change VMs in place, and take VMs out of load balancers or put them back.
+5. Create and remove locks. Change tags of VMs, change VMs in place, and take VMs out of load balancers or put them back.
 6. Record restarts and other operations on the scale set, and send them. Change old VMs that an earlier pass has recorded.
 7. Delete VMs, after observing them and their locks again.
 8. Prepare the disks and NICs of slots. Create VMs under their reserved names. A creation never changes an existing VM.
@@ -32,6 +32,7 @@ from controller.engine.execute.companions import CompanionWriter
 from controller.engine.execute.creation import create_members, prepare_slots
 from controller.engine.execute.deletion import batch_may_run, delete_members
 from controller.engine.execute.extension_install import install_extensions
+from controller.engine.execute.locks import change_locks
 from controller.engine.execute.operations import (
     change_old_vms,
     change_traffic,
@@ -94,6 +95,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await mark_set(work, progress)
     progress = await reserve(work, progress)
     work, progress = await record_counts(work, progress)
+    progress = await change_locks(work, progress)
     urgent_tags, copies = _tag_steps(work.plan)
     progress = await change_tags(work, progress, urgent_tags)
     work, progress = await update_in_place(work, progress)

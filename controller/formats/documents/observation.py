@@ -143,7 +143,8 @@ def _member(
 
 def _lock_entry(lock: Lock) -> dict[str, Json]:
     known: dict[str, Json] = {} if lock.is_known else {"isKnown": False}
-    return {"level": str(lock.level), "scope": lock.scope, **known}
+    named: dict[str, Json] = {"name": lock.name, "notes": lock.notes} if lock.name else {}
+    return {"level": str(lock.level), "scope": lock.scope, **known, **named}
 
 
 def _fleet_entry(observed: Observed, spec_sizes: frozenset[str] | None) -> dict[str, Json]:

@@ -65,10 +65,12 @@ class LockShape(Shape):
     level: LockLevel
     scope: Text
     is_known: bool = True
+    name: str = ""
+    notes: str = ""
 
     def value(self) -> Lock:
         """Return the controller's value."""
-        return Lock(self.level, self.scope, self.is_known)
+        return Lock(self.level, self.scope, self.is_known, self.name, self.notes)
 
 
 class FailureShape(Shape):

@@ -22,6 +22,7 @@ from controller.core.model.steps import (
     MarkSet,
     Operate,
     Prepare,
+    SetLock,
     Sweep,
     Tag,
     Traffic,
@@ -99,7 +100,7 @@ def step_entry(step: Step) -> dict[str, Json]:
             return _delete_entry(step)
         case Tag():
             return _tag_entry(step)
-        case Install() | Operate() | Traffic() | Migrate():
+        case SetLock() | Install() | Operate() | Traffic() | Migrate():
             return _change_entry(step)
         case Sweep() | Prepare():
             return _sweep_entry(step) if isinstance(step, Sweep) else _prepare_entry(step)
@@ -163,7 +164,10 @@ def fleet_entry(plan: Plan) -> dict[str, Json]:
     return entry
 
 
-def _change_entry(step: Install | Operate | Traffic | Migrate) -> dict[str, Json]:
+def _change_entry(step: SetLock | Install | Operate | Traffic | Migrate) -> dict[str, Json]:
+    if isinstance(step, SetLock):
+        about = {"instance": step.instance, "reason": str(step.reason), "why": step.why}
+        return {"verb": str(step.request), **about}
     if isinstance(step, Migrate):
         return migrate_entry(step)
     if isinstance(step, Install):

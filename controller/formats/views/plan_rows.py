@@ -18,6 +18,7 @@ from controller.core.model.steps import (
     MarkSet,
     Operate,
     Prepare,
+    SetLock,
     Sweep,
     Tag,
     Traffic,
@@ -245,6 +246,7 @@ def _changed(plan: Plan) -> set[str]:
     found = {step.instance for step in changes if not isinstance(step, Traffic)}
     others = {step.instance for step in changes if isinstance(step, Traffic)}
     others |= {one.change.instance for one in plan.companions.steps}
+    others |= {step.instance for step in plan.lock_changes}
     return (
         found
         | (others and others - _deleted(plan))
@@ -296,7 +298,7 @@ def _unchanged(plan: Plan) -> int:
     }
     if not affected:
         return plan.unchanged
-    steps, kinds = (*plan.steps, *plan.later), (Create, Tag, Install, Operate)
+    steps, kinds = (*plan.steps, *plan.later), (Create, Tag, SetLock, Install, Operate)
     counted_already = {step.instance for step in steps if isinstance(step, kinds)}
     # A VM whose backups are stopped is deleted, and not among the unchanged ones.
     counted_already.update(
@@ -411,7 +413,7 @@ def _rows(step: Step, known: Mapping[str, Instance]) -> list[Row]:
             return [_set_row(step)]
         case Delete():
             return [_victim_row(one, step, known.get(one.instance)) for one in step.victims]
-        case Tag() | Install() | Operate() | Traffic() | Migrate():
+        case Tag() | SetLock() | Install() | Operate() | Traffic() | Migrate():
             return [_change_row(step, known.get(step.instance))]
         case MarkSet() | DeleteSet():
             symbol = Symbol.DELETE if isinstance(step, DeleteSet) else Symbol.CHANGE
@@ -467,7 +469,7 @@ def _victim_row(victim: Victim, step: Delete, instance: Instance | None) -> Row:
 
 
 def _change_row(
-    step: Tag | Install | Operate | Traffic | Migrate, instance: Instance | None
+    step: Tag | SetLock | Install | Operate | Traffic | Migrate, instance: Instance | None
 ) -> Row:
     if isinstance(step, Migrate):
         words = f"{step.what} (old set): {step.why}"

@@ -46,7 +46,7 @@ class Protection(SpecModel):
     instances: ListOf[ProtectedInstance] = ()
     """Instances that Evenkeel does not delete."""
     manage_locks: bool = False
-    """Create a `CanNotDelete` lock in Azure for each of them. No effect yet."""
+    """Create a `CanNotDelete` lock in Azure for each of them, and remove it when the protection ends. It needs the role `lock-role.json`."""
 
 
 class Override(SpecModel):

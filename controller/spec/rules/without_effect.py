@@ -1,4 +1,4 @@
-"""Warnings about fields that have no effect, because of the rest of the spec or in this version."""
+"""Warnings about fields that have no effect because of the rest of the spec."""
 
 from __future__ import annotations
 
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 def findings(document: FleetDocument) -> Iterator[Finding]:
     """Yield a warning for each field without effect."""
-    yield from _not_yet(document)
     spec = document.spec
     allocations = {pool.name: pool.size_allocation for pool in spec.pools or ()}
     for pool in pools_of(document):
@@ -78,17 +77,6 @@ def _size_weights(pool: PoolView, allocation: str | None) -> Iterator[Finding]:
         )
 
 
-def _not_yet(document: FleetDocument) -> Iterator[Finding]:
-    spec = document.spec
-    if spec.protection.manage_locks:
-        yield _no_effect(
-            (*SPEC, "protection", "manageLocks"),
-            "`manageLocks` has no effect yet",
-            "create the locks yourself; Evenkeel does not delete the listed instances in any case",
-            Code.NO_EFFECT_YET,
-        )
-
-
 def _suspended_replacements(spec: Spec) -> Iterator[Finding]:
     """Without the block that turns a process on, there is nothing to suspend."""
     update = spec.update
@@ -110,7 +98,5 @@ def _suspended_replacements(spec: Spec) -> Iterator[Finding]:
             )
 
 
-def _no_effect(
-    path: Path, message: str, remedy: str, code: Code = Code.NO_EFFECT, also: tuple[Path, ...] = ()
-) -> Finding:
-    return Finding(code, path, message, remedy, severity=Severity.WARNING, also=also)
+def _no_effect(path: Path, message: str, remedy: str, also: tuple[Path, ...] = ()) -> Finding:
+    return Finding(Code.NO_EFFECT, path, message, remedy, severity=Severity.WARNING, also=also)

@@ -13,6 +13,7 @@ import pytest
 from providers.base import (
     InstallExtension,
     InstallPatches,
+    LockChange,
     NetworkQuestion,
     OrphanQuery,
     PowerOperation,
@@ -60,6 +61,7 @@ IMPLIED_ACTIONS = {
     "Microsoft.Network/applicationGateways/backendAddressPools/join/action": "a NIC in its pool",
     "Microsoft.Network/applicationSecurityGroups/joinIpConfiguration/action": "a NIC in the group",
     "Microsoft.Network/loadBalancers/backendAddressPools/join/action": "a NIC in its pool",
+    "Microsoft.Network/loadBalancers/inboundNatRules/join/action": "the NIC of a slot with a NAT rule",
     "Microsoft.Network/networkInterfaces/join/action": "a VM with its NIC",
     "Microsoft.Network/networkInterfaces/write": "the NIC that is declared inside a VM",
     "Microsoft.Network/networkSecurityGroups/join/action": "a NIC with a security group",
@@ -199,6 +201,17 @@ def test_role_is_exact() -> None:
     assert sorted({*allowed, *deletion}) == sorted([*allowed, *deletion])
     assert {*allowed, *deletion} == sent_actions() | set(IMPLIED_ACTIONS)
     assert deletion == ["Microsoft.Compute/virtualMachineScaleSets/delete"]
+
+
+def test_lock_role_is_exact() -> None:
+    """The role for locks allows exactly what their creation and removal send beyond the operator's role."""
+    cloud = EmulatedCloud()
+    create_scale_set(cloud, ["web-000001"])
+    cloud.transport.sent.clear()
+    for change in LockChange:
+        run(cloud.provider.operate(REF, "web-000001", change))
+    sent = set(map(action_of, cloud.transport.sent)) - set(json.loads(ROLE.read_text())["Actions"])
+    assert sorted(sent) == json.loads(ROLE.with_name("lock-role.json").read_text())["Actions"]
 
 
 def test_role_has_no_broad_permissions() -> None:

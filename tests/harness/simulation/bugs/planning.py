@@ -52,12 +52,12 @@ def _miscounted(*, more: int = 0, less: int = 0) -> Any:
     return change
 
 
-def _blockers_without_locks(fleet: Any, seen: Any, window: Any, now: Any) -> Any:
-    return _FIND_BLOCKERS(fleet, replace(seen, locks=()), window, now)
+def _blockers_without_locks(fleet: Any, seen: Any, *more: Any) -> Any:
+    return _FIND_BLOCKERS(fleet, replace(seen, locks=()), *more)
 
 
-def _blockers_with_unknown_as_none(fleet: Any, seen: Any, window: Any, now: Any) -> Any:
-    return _FIND_BLOCKERS(fleet, replace(seen, locks=seen.locks or ()), window, now)
+def _blockers_with_unknown_as_none(fleet: Any, seen: Any, *more: Any) -> Any:
+    return _FIND_BLOCKERS(fleet, replace(seen, locks=seen.locks or ()), *more)
 
 
 def _lock_on_vm_only(self: Any, member: Any) -> Any:
