@@ -132,7 +132,7 @@ def _properties(
     properties |= {
         name: value
         for name, value in document.items()
-        if name not in _REWRITTEN and not _is_omitted(name, value)
+        if name not in _REWRITTEN and not is_omitted(name, value)
     }
     properties["storageProfile"] = storage_profile(record)
     if "osProfile" in document:
@@ -153,8 +153,8 @@ _REWRITTEN = frozenset(
 )
 
 
-def _is_omitted(name: str, value: object) -> bool:
-    # Recorded: additional capabilities are left out if all of them are false.
+def is_omitted(name: str, value: object) -> bool:
+    """Whether Azure does not return a property. Recorded: additional capabilities, if all of them are false."""
     return (
         name == "additionalCapabilities" and isinstance(value, Mapping) and not any(value.values())
     )

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from providers.base import ProvisioningState
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.os_profiles import os_profile
+from providers.emulator.compute.vm_bodies import is_omitted
 from providers.emulator.compute.vm_disks import is_windows
 from providers.emulator.http.messages import timestamp
 from providers.emulator.resources.managed_identities import ids_of
@@ -149,7 +150,7 @@ def _properties(emulator: Emulator, record: ScaleSetRecord, model: SetModel) -> 
     properties: dict[str, object] = {
         "singlePlacementGroup": False,
         "orchestrationMode": "Flexible",
-        **model.properties,
+        **{name: one for name, one in model.properties.items() if not is_omitted(name, one)},
     }
     if not model.profile:
         properties.pop("upgradePolicy", None)
