@@ -89,7 +89,7 @@ class OldVmChange:
 
 def is_availability_set(set_id: str) -> bool:
     """Whether the ARM id of an old set is that of an availability set."""
-    return set_id.lower().split("/")[-2] == "availabilitysets"
+    return set_id.lower().split("/")[-2:-1] == ["availabilitysets"]
 
 
 @runtime_checkable

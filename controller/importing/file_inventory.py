@@ -8,49 +8,61 @@ from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import (
     AUTOSCALE,
+    AVAILABILITY_SETS,
     SETS,
     VMS,
     Inventory,
     at,
     entries,
     is_autoscale_of,
-    set_ref,
     text,
 )
+from controller.importing.old_sets import any_set_ref
 from controller.importing.vm_template import profile_as_vm
+from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from controller.importing.inventory import Resource
 
-_SET_OF_VM = "properties.virtualMachineScaleSet.id"
-
 
 def inventories_in(resources: Sequence[Resource], file: str) -> list[Inventory]:
-    """Return the scale sets that a file defines or that its VMs belong to. Each resource has ``id`` and ``type``."""
+    """Return the scale sets and availability sets that a file defines or that its VMs belong to. Each resource has ``id`` and ``type``."""
     related = {text(one, "id").lower(): one for one in resources}
     for network in _of_type(resources, "Microsoft.Network/virtualNetworks"):
         for subnet in entries(network, "properties.subnets"):
             related[f"{text(network, 'id')}/subnets/{text(subnet, 'name')}".lower()] = subnet
     vms = [_with_extensions(one, VMS, resources) for one in _of_type(resources, VMS)]
     ids = [
-        *(text(one, _SET_OF_VM) for one in vms),
-        *(text(one, "id") for one in _of_type(resources, SETS)),
+        *map(_set_of, vms),
+        *(
+            text(one, "id")
+            for kind in (SETS, AVAILABILITY_SETS)
+            for one in _of_type(resources, kind)
+        ),
     ]
     found = []
     for key, arm_id in {one.lower(): one for one in ids}.items():
         scale_set = _with_profile_extensions(related.get(key, {}), resources)
-        ref = set_ref(arm_id, text(scale_set, "location"))
+        members = tuple(one for one in vms if _set_of(one).lower() == key)
+        if not scale_set and is_availability_set(arm_id):
+            # Its VMs say all that a migration needs.
+            scale_set = {"id": arm_id, "location": at(list(members), "0.location")}
+        ref = any_set_ref(arm_id, text(scale_set, "location"))
         if ref is None:
             continue
-        members = tuple(one for one in vms if text(one, _SET_OF_VM).lower() == key)
         settings = (one for one in _of_type(resources, AUTOSCALE) if is_autoscale_of(one, ref))
         warnings = tuple(_write_only(file, scale_set, members))
         found.append(
             Inventory(ref, scale_set, members, related, tuple(settings), file, warnings=warnings)
         )
     return found
+
+
+def _set_of(vm: Resource) -> str:
+    model = at(vm, "properties")
+    return text(model, "virtualMachineScaleSet.id") or text(model, "availabilitySet.id")
 
 
 def _of_type(resources: Sequence[Resource], kind: str) -> list[Resource]:

@@ -23,11 +23,13 @@ from controller.importing.inventory import (
     text,
     unless,
 )
+from controller.importing.old_sets import add_migration, is_old, successor
 from controller.importing.pools import describe_pool, divide, share_sizes
 from controller.importing.secrets import is_secret
 from controller.importing.valid_spec import Draft
 from controller.importing.vm_template import profile_as_vm, template_of
 from controller.spec.model.fleet import API_VERSION, KIND
+from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -41,14 +43,7 @@ _ADOPTION_TAGS = 4
 
 
 def check_suitable(scale_set: Resource, name: str) -> None:
-    """Raise ``UnsuitableError`` if Evenkeel cannot or must not manage a scale set."""
-    mode = text(scale_set, "properties.orchestrationMode").lower()
-    # Flexible was called "VM" in its preview.
-    if mode not in {"flexible", "vm"}:
-        raise UnsuitableError(
-            f"the scale set {name} has Uniform orchestration, and Evenkeel manages only Flexible ones",
-            "Azure cannot convert it: create a new fleet with `evenkeel init`, and give it the id of this scale set as `migrateFrom`",
-        )
+    """Raise ``UnsuitableError`` if another service manages the VMs of a scale set."""
     found = {key.lower(): str(value).lower() for key, value in mapping(scale_set, "tags").items()}
     is_aks = any(key.startswith("aks-managed-") for key in found)
     if is_aks or found.get("resourcetype") == "service fabric":
@@ -73,9 +68,12 @@ def fleet_name(inventory: Inventory) -> str:
 
 def describe(inventory: Inventory, name: str) -> Draft:
     """Describe a scale set as the fleet ``name``. Raises ``CannotImportError``."""
-    ref = inventory.ref
     _check_file(inventory)
-    check_suitable(inventory.scale_set, ref.name)
+    check_suitable(inventory.scale_set, inventory.ref.name)
+    origin = f"{'availability' if is_availability_set(text(inventory.scale_set, 'id')) else 'scale'} set {quoted(inventory.ref.name)}"
+    if is_old(inventory.scale_set):
+        inventory = successor(inventory, name)
+    ref = inventory.ref
     found = sorted((template_of(vm, inventory) for vm in inventory.vms), key=lambda one: one.name)
     unmanaged = _unmanaged(inventory)
     vms = [one for one in found if one.name not in unmanaged]
@@ -92,14 +90,20 @@ def describe(inventory: Inventory, name: str) -> Draft:
     draft.comments.append(
         (
             (),
-            f"Imported from {quoted(inventory.file) if inventory.file else 'Azure'}: the scale set {quoted(ref.name)}",
+            f"Imported from {quoted(inventory.file) if inventory.file else 'Azure'}: the {origin}",
         )
     )
     spec["placement"] = _placement(inventory.scale_set, vms, draft.comments)
     _add_pools(draft, inventory, vms, found)
     tagged = [one.vm for one in vms] or [inventory.scale_set]
-    spec |= present(tags=_tags(tagged, inventory, draft.comments), adopt=[one.name for one in vms])
+    spec |= present(tags=_tags(tagged, inventory, draft.comments))
+    if inventory.migrate_from:
+        draft.warnings += inventory.warnings
+        _add_limits_of_file(draft, inventory)
+        add_migration(draft, inventory)
+        return draft
     if vms:
+        spec["adopt"] = [one.name for one in vms]
         words = "Adopting a VM changes its tags and nothing else. Lowering `replicas` deletes adopted VMs, too"
         draft.comments.append((("spec", "adopt"), words))
     draft.warnings += [
@@ -190,7 +194,9 @@ def _add_pools(
 
 
 def _no_template(inventory: Inventory) -> CannotImportError:
-    name = inventory.ref.name
+    name = inventory.migrate_from.rpartition("/")[2] or inventory.ref.name
+    if inventory.file and inventory.migrate_from:
+        return _incomplete(inventory, f"the size, image and subnet for a migration from {name}")
     if inventory.file:
         return _incomplete(inventory, f"the size, image and subnet of the VMs of {name}")
     return UnsuitableError(
@@ -285,12 +291,15 @@ def _add_limits_of_file(draft: Draft, inventory: Inventory) -> None:
     )
     if inventory.unknown:
         draft.warnings.append(
-            f"These values of the template are unknown and left out: {', '.join(inventory.unknown[:20])}"
+            f"These values of the file are unknown and left out: {', '.join(inventory.unknown[:20])}"
             f"{' and more' if inventory.unknown[20:] else ''}. Import again with --provider azure, or complete the spec"
         )
-    if not at(inventory.scale_set, "properties.virtualMachineProfile"):
+    if inventory.migrate_from or not at(inventory.scale_set, "properties.virtualMachineProfile"):
         return
     capacity = number(inventory.scale_set, "sku.capacity")
+    # Only a list of VMs that was saved from Azure has their ids.
+    if capacity and sum(bool(at(one, "properties.vmId")) for one in inventory.vms) >= capacity:
+        return
     if "replicas" in draft.spec:
         draft.spec["replicas"] = max(draft.spec["replicas"], capacity or 0)
     size = "an unknown number of VMs" if capacity is None else counted(capacity, "VM")

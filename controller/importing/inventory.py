@@ -14,6 +14,7 @@ Fields: TypeAlias = dict[str, Any]
 """A part of a spec, with the names that it has in YAML."""
 
 SETS = "Microsoft.Compute/virtualMachineScaleSets"
+AVAILABILITY_SETS = "Microsoft.Compute/availabilitySets"
 VMS = "Microsoft.Compute/virtualMachines"
 AUTOSCALE = "Microsoft.Insights/autoscalesettings"
 
@@ -48,6 +49,8 @@ class Inventory:
         warnings: What the user must know about the source.
         unknown: Values of the file that could not be evaluated.
         secrets: Texts that a state or template marks as secret.
+        addresses: Whether each resource of a Terraform state is a part of this scale set, by its address.
+        migrate_from: The id of the old set that all this describes, if ``ref`` is the scale set that succeeds it.
     """
 
     ref: ScaleSetRef
@@ -60,6 +63,8 @@ class Inventory:
     warnings: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     secrets: frozenset[str] = field(default=frozenset(), repr=False)
+    addresses: Mapping[str, bool] = field(default_factory=dict)
+    migrate_from: str = ""
 
     def find(self, reference: object) -> Resource:
         """Return the resource that a reference such as ``{"id": ...}`` names; empty if it is not known."""

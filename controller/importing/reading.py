@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from controller.core.model.availability import LEAVING, Phase, classify, is_being_stopped
@@ -12,6 +12,7 @@ from controller.engine.observe.retries import read_with_retries
 from controller.importing.fleet_spec import check_suitable
 from controller.importing.inventory import (
     AUTOSCALE,
+    AVAILABILITY_SETS,
     SETS,
     CannotImportError,
     Inventory,
@@ -19,9 +20,9 @@ from controller.importing.inventory import (
     entries,
     is_autoscale_of,
     number,
-    set_ref,
     text,
 )
+from controller.importing.old_sets import any_set_ref, is_old, set_id
 from controller.importing.vm_template import profile_as_vm
 from providers.base import Provider
 from providers.errors import Conflict, Forbidden, Rejected, Transient
@@ -68,20 +69,35 @@ class Reader:
 
     async def scale_sets(self, subscription: str, group: str) -> list[ScaleSetRef]:
         """Return the scale sets of a resource group, by name."""
-        path = f"/subscriptions/{subscription}/resourceGroups/{group}/providers/{SETS}"
-        names = sorted(text(one, "name") for one in await self._list(path))
-        return [ref for name in names if (ref := set_ref(f"{path}/{name}"))]
+        return await self._refs(subscription, group, SETS)
 
-    async def inventory(self, wanted: ScaleSetRef, *, check_capacity: bool = True) -> Inventory:
-        """Read a scale set, its VMs and what they use."""
-        [scale_set] = await self._read([wanted.id])
-        ref = set_ref(text(scale_set, "id"), text(scale_set, "location"))
+    async def availability_sets(self, subscription: str, group: str) -> list[ScaleSetRef]:
+        """Return the availability sets of a resource group, by name."""
+        return await self._refs(subscription, group, AVAILABILITY_SETS)
+
+    async def _refs(self, subscription: str, group: str, kind: str) -> list[ScaleSetRef]:
+        path = f"/subscriptions/{subscription}/resourceGroups/{group}/providers/{kind}"
+        names = sorted(text(one, "name") for one in await self._list(path))
+        return [ref for name in names if (ref := any_set_ref(f"{path}/{name}"))]
+
+    async def exists(self, arm_id: str) -> bool:
+        """Whether a resource exists."""
+        return (await self._read([arm_id]))[0] is not None
+
+    async def inventory(
+        self, wanted: ScaleSetRef, *, check_capacity: bool = True, kind: str = SETS
+    ) -> Inventory:
+        """Read a scale set or an availability set, its VMs and what they use."""
+        [scale_set] = await self._read([set_id(wanted, kind)])
+        ref = any_set_ref(text(scale_set, "id"), text(scale_set, "location"))
         if scale_set is None or ref is None:
             raise CannotImportError(
-                f"the resource group {wanted.resource_group} has no scale set {wanted.name}",
+                f"the resource group {wanted.resource_group} has no {'scale' if kind == SETS else 'availability'} set {wanted.name}",
                 f"check both names, and that the subscription is {wanted.subscription}",
             )
         check_suitable(scale_set, ref.name)
+        if is_old(scale_set):
+            return await self._old_set(ref, scale_set, kind)
         snapshot = await read_with_retries(lambda: self._members(ref), self.clock)
         if check_capacity:
             _check_capacity(scale_set, snapshot)
@@ -92,6 +108,20 @@ class Reader:
         warnings += (*_not_running(snapshot), *_read_only(ref, snapshot))
         not_adopted = dict(_not_adopted(snapshot))
         return Inventory(ref, scale_set, vms, related, autoscale, "", not_adopted, warnings)
+
+    async def _old_set(self, ref: ScaleSetRef, old: Resource, kind: str) -> Inventory:
+        """An availability set names its VMs. A Uniform scale set has a VM profile, which describes them."""
+        ids = sorted(text(one, "id") for one in entries(old, "properties.virtualMachines"))
+        vms = await self._read_extensions(await self._all(ids, {"$expand": "userData"}))
+        related = await self._related([*vms, profile_as_vm(old) or {}])
+        autoscale, warnings = await self._autoscale(ref) if kind == SETS else ((), ())
+        return Inventory(ref, old, vms, related, autoscale, warnings=warnings)
+
+    async def with_data_disks(self, inventory: Inventory) -> Inventory:
+        """Return an inventory that also has the documents of all data disks."""
+        path = "properties.storageProfile.dataDisks"
+        ids = (text(one, "managedDisk.id") for vm in inventory.vms for one in entries(vm, path))
+        return replace(inventory, related={**inventory.related, **await self._all(ids)})
 
     async def _members(self, ref: ScaleSetRef) -> ScaleSetSnapshot:
         """List the VMs in two ways, because each list can be outdated."""

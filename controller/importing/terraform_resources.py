@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from controller.importing.inventory import (
     AUTOSCALE,
+    AVAILABILITY_SETS,
     SETS,
     VMS,
     CannotImportError,
@@ -51,6 +52,7 @@ _MODEL = {
     "storageProfile.diskControllerType": "disk_controller_type",
     "hardwareProfile.vmSize": "size",
     "virtualMachineScaleSet.id": "virtual_machine_scale_set_id",
+    "availabilitySet.id": "availability_set_id",
     "priority": "priority",
     "evictionPolicy": "eviction_policy",
     "billingProfile.maxPrice": "max_bid_price",
@@ -60,7 +62,7 @@ _MODEL = {
     "extensionsTimeBudget": "extensions_time_budget",
     "proximityPlacementGroup.id": "proximity_placement_group_id",
     "capacityReservation.capacityReservationGroup.id": "capacity_reservation_group_id",
-    "hostGroup.id": "dedicated_host_group_id",
+    "hostGroup.id": "dedicated_host_group_id|host_group_id",
     "host.id": "dedicated_host_id",
     "galleryApplications": "gallery_application",
     "additionalCapabilities.hibernationEnabled": "additional_capabilities.0.hibernation_enabled",
@@ -83,7 +85,7 @@ _GUEST = {
 }
 _SET = {
     "zones": "zones",
-    "sku.name": "sku_name",
+    "sku.name": "sku_name|sku",
     "sku.capacity": "instances",
     "properties.platformFaultDomainCount": "platform_fault_domain_count",
     "properties.upgradePolicy.mode": "upgrade_mode",
@@ -128,7 +130,7 @@ _PUBLIC_IP = {
     "properties.publicIPPrefix.id": "public_ip_prefix_id",
     "properties.dnsSettings.domainNameLabel": "domain_name_label",
 }
-_ASSOCIATIONS = {
+ASSOCIATIONS = {
     "loadBalancerBackendAddressPools": ("load_balancer_backend_address_pool_ids", "backend_address_pool", "backend_address_pool_id"),
     "applicationGatewayBackendAddressPools": ("application_gateway_backend_address_pool_ids", "application_gateway_backend_address_pool", "backend_address_pool_id"),
     "applicationSecurityGroups": ("application_security_group_ids", "application_security_group", "application_security_group_id"),
@@ -140,8 +142,7 @@ _OTHERS = {
     "azurerm_managed_disk": ("", {"id": "id", "sku.name": "storage_account_type", "properties.diskSizeGB": "disk_size_gb"}),
     "azurerm_subnet_nat_gateway_association": ("", {"id": "subnet_id", "properties.natGateway.id": "nat_gateway_id"}),
     "azurerm_monitor_autoscale_setting": (AUTOSCALE, _TOP | {"properties.enabled": "enabled", "properties.targetResourceUri": "target_resource_id"}),
-    "azurerm_linux_virtual_machine_scale_set": (SETS, _TOP),
-    "azurerm_windows_virtual_machine_scale_set": (SETS, _TOP),
+    "azurerm_availability_set": (AVAILABILITY_SETS, _TOP | {"properties.platformFaultDomainCount": "platform_fault_domain_count"}),
 }  # fmt: skip
 
 
@@ -162,6 +163,8 @@ def arm_resources(by_type: _ByType) -> list[Resource]:
     for system in ("linux", "windows"):
         vms = by_type.get(f"azurerm_{system}_virtual_machine", ())
         found += (_vm(one, system, by_type) for one in vms)
+        uniform = by_type.get(f"azurerm_{system}_virtual_machine_scale_set", ())
+        found += (_scale_set(one, system) for one in uniform)
     return found
 
 
@@ -242,17 +245,17 @@ def _vm(attributes: Resource, system: str, by_type: _ByType) -> Fields:
     return {**_head(attributes, VMS), "zones": zones, "properties": model}
 
 
-def _scale_set(attributes: Resource) -> Fields:
+def _scale_set(attributes: Resource, uniform_system: str = "") -> Fields:
+    """A Uniform scale set has its operating system in its type, and the settings for it among its own attributes."""
     found = _head(attributes, SETS) | _converted(attributes, _SET)
-    _put(found, "properties.orchestrationMode", "Flexible")
+    _put(found, "properties.orchestrationMode", "Uniform" if uniform_system else "Flexible")
     sizes = [{"name": one} for one in entries(attributes, "sku_profile.0.vm_sizes")]
     _put(found, "properties.skuProfile.vmSizes", sizes)
-    if not text(attributes, "sku_name"):
+    if not at(found, "sku.name"):
         return found
     system = "windows" if at(attributes, "os_profile.0.windows_configuration") else "linux"
-    model = _model(
-        attributes, mapping(attributes, f"os_profile.0.{system}_configuration.0"), system
-    )
+    guest = mapping(attributes, f"os_profile.0.{system}_configuration.0")
+    model = _model(attributes, guest or attributes, uniform_system or system)
     disks = [_converted(one, _DISK) for one in entries(attributes, "data_disk")]
     _put(model, "storageProfile.dataDisks", disks)
     nics = [_interface(one, {}) for one in entries(attributes, "network_interface")]
@@ -292,7 +295,7 @@ def _interface(attributes: Resource, by_type: _ByType) -> Fields:
             "publicIPAddressConfiguration",
             _converted(mapping(block, "public_ip_address.0"), _PUBLIC_IP),
         )
-        for path, (inline, kind, name) in _ASSOCIATIONS.items():
+        for path, (inline, kind, name) in ASSOCIATIONS.items():
             _put(
                 address,
                 path,

@@ -11,11 +11,13 @@ from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
 from controller.importing.inventory import CannotImportError, at, entries, mapping, text
+from controller.importing.old_sets import is_old
 from controller.importing.secrets import as_secrets, under_secret_names
+from controller.importing.terraform_removal import addresses_of
 from controller.importing.terraform_resources import arm_resources
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from controller.importing.inventory import Inventory, Resource
 
@@ -37,7 +39,7 @@ def inventories_in_state(state: Resource, file: str) -> list[Inventory]:
     by_type: defaultdict[str, list[Resource]] = defaultdict(list)
     for _, kind, attributes, _ in found:
         by_type[kind].append(attributes)
-    addresses = {text(attributes, "id").lower(): address for address, _, attributes, _ in found}
+    by_address = {address: attributes for address, _, attributes, _ in found}
     # Older states do not mark what the provider declares as sensitive.
     secrets = as_secrets(
         one
@@ -45,7 +47,7 @@ def inventories_in_state(state: Resource, file: str) -> list[Inventory]:
         for one in (*marked, *under_secret_names(attributes))
     ) | as_secrets(at(one, "result") for one in by_type["random_password"])
     inventories = inventories_in(arm_resources(by_type), file)
-    return [replace(_with_advice(one, addresses), secrets=secrets) for one in inventories]
+    return [replace(_with_advice(one, by_address), secrets=secrets) for one in inventories]
 
 
 def _in_state(state: Resource) -> Iterator[_Found]:
@@ -94,12 +96,13 @@ def _in_module(module: Resource) -> Iterator[_Found]:
         yield from _in_module(child)
 
 
-def _with_advice(inventory: Inventory, addresses: dict[str, str]) -> Inventory:
-    ids = (inventory.ref.id, *(text(one, "id") for one in inventory.vms))
-    names = [quoted(addresses[one.lower()]) for one in ids if one.lower() in addresses]
+def _with_advice(inventory: Inventory, resources: Mapping[str, Resource]) -> Inventory:
+    if is_old(inventory.scale_set):
+        return inventory
+    addresses = addresses_of(inventory, resources)
+    names = [quoted(address) for address, is_part in addresses.items() if is_part]
     advice = (
-        f"Terraform manages {some(names)}, and would undo the adoption. Remove the scale set and its VMs, with their "
-        "interfaces, disks and extensions, from the state and from the configuration: use `terraform state rm`, or "
-        "`removed` blocks with `destroy = false`"
+        f"Terraform manages {some(names)}, and would undo the adoption. Remove them from its configuration, and from "
+        "its state with the `removed` blocks that `import` prints or with `terraform state rm`"
     )
-    return replace(inventory, warnings=(advice, *inventory.warnings))
+    return replace(inventory, warnings=(advice, *inventory.warnings), addresses=addresses)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 _IMAGE_IDS = ("id", "sharedGalleryImageId", "communityGalleryImageId")
 _HANDLED = frozenset(
-    """additionalcapabilities applicationprofile billingprofile capacityreservation diagnosticsprofile evictionpolicy
+    """additionalcapabilities applicationprofile availabilityset billingprofile capacityreservation diagnosticsprofile evictionpolicy
     extensionprofile extensionstimebudget hardwareprofile hostgroup instanceview licensetype networkprofile osprofile
     platformfaultdomain priority provisioningstate proximityplacementgroup scheduledeventsprofile securityprofile
     storageprofile timecreated userdata virtualmachinescaleset vmid""".split()  # noqa: SIM905 -- four lines instead of 24

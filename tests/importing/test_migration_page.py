@@ -35,7 +35,7 @@ def test_example(shell: Shell) -> None:
                 *words, env={"EVENKEEL_PROVIDER": "azure", "EVENKEEL_ARM_URL": arm.url}
             )
 
-        assert "`migrateFrom`" in run("import", "web-rg/legacy").err
+        assert f"migrateFrom: {UNIFORM}" in run("import", "web-rg/legacy").out
         for exchange in exchanges(shown["console"]):
             program, *words = shlex.split(exchange.command)
             if program == "az":

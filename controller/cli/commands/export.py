@@ -34,7 +34,7 @@ Examples:
     "form",
     type=click.Choice(["terraform", "ids"]),
     default="terraform",
-    help="terraform: import blocks; ids: one ARM id on each line. Default: terraform",
+    help="terraform: import and resource blocks; ids: one ARM id on each line. Default: terraform",
 )
 @specs_option
 @source_options

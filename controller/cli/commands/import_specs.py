@@ -15,14 +15,17 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.output.printer import Printer
 
-_HELP = """Write the spec of an existing Flexible scale set. Nothing is changed in Azure.
+_HELP = """Write the spec of an existing scale set. Nothing is changed in Azure.
 
 SCALE_SET is GROUP/NAME or an ARM id. The spec describes the VMs as they are
 and adopts them, which changes only their tags. Comments say where VMs differ,
-and what cannot be read, such as secrets and custom data.
+and what cannot be read, such as secrets and custom data. For a Uniform scale
+set or an availability set, the spec migrates to new VMs instead.
 
-A Terraform state or an ARM template can name the scale sets. With --provider
-azure they are then read from Azure; without it, the specs are suspended.
+A Terraform state or plan, an ARM template or the output of az can name the
+scale sets. With --provider azure they are then read from Azure; without it,
+the specs are suspended. Terraform's `removed` blocks are printed on standard
+error, or with --output-dir on standard output.
 
 \b
 Examples:
@@ -30,13 +33,17 @@ Examples:
   evenkeel import --all shop-rg --provider azure --output-dir specs
   terraform state pull | evenkeel import --from-terraform - --provider azure
   evenkeel import --all shop-rg --from-template main.json --provider azure
+  evenkeel import --from-az vmss.json --from-az vms.json
 """
 
 
 @click.command("import", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
 @click.argument("scale_set", required=False)
 @click.option(
-    "--all", "group", metavar="GROUP", help="Import all scale sets of this resource group."
+    "--all",
+    "group",
+    metavar="GROUP",
+    help="Import all scale sets and availability sets of this resource group.",
 )
 @click.option(
     "--subscription",
@@ -50,7 +57,15 @@ Examples:
     metavar="DIR",
     help="Write one file for each fleet instead of printing; existing files are not overwritten.",
 )
-@click.option("--from-terraform", metavar="FILE", help="Terraform state; -: standard input.")
+@click.option(
+    "--from-terraform", metavar="FILE", help="Terraform state, or plan as JSON; -: standard input."
+)
+@click.option(
+    "--from-az",
+    metavar="FILE",
+    multiple=True,
+    help="Output of `az vmss show`, `az vm list` and the like; repeatable; -: standard input.",
+)
 @click.option(
     "--from-template",
     metavar="FILE",
@@ -74,6 +89,8 @@ def command(*, source: ProviderOptions, printer: Printer, **options: Any) -> int
 
     # The variable is a default for other tools, too. A state names its subscriptions itself.
     origin = click.get_current_context().get_parameter_source("subscription")
-    if options["from_terraform"] and origin is not ParameterSource.COMMANDLINE:
+    if (
+        options["from_terraform"] or options["from_az"]
+    ) and origin is not ParameterSource.COMMANDLINE:
         options["subscription"] = None
     return import_sets(ImportRequest(**options), source, printer)

@@ -13,6 +13,7 @@ from controller.core.model.tags import is_owned, lower_case
 from controller.importing.commented_yaml import visible
 from controller.importing.export import arm_ids, exported_resources, import_blocks
 from controller.importing.inventory import CannotImportError, mapping, text
+from controller.importing.old_sets import is_old
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -34,7 +35,10 @@ def export_fleets(
         raise CommandError("nothing was exported", hint="fix the errors above, or name the fleets")
 
     async def read(reader: Reader) -> list[Inventory]:
-        return [await reader.inventory(one.ref, check_capacity=False) for one in prepared.fleets]
+        found = [await reader.inventory(one.ref, check_capacity=False) for one in prepared.fleets]
+        if old := [one.ref.name for one in found if is_old(one.scale_set)]:
+            raise CannotImportError(f"Evenkeel cannot manage {some(old)}: it is not Flexible")
+        return [await reader.with_data_disks(one) for one in found]
 
     try:
         inventories = read_azure(source, read)

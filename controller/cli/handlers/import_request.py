@@ -13,9 +13,11 @@ import click
 
 from controller.core.model.phrases import some
 from controller.importing.arm_template import evaluate_template
+from controller.importing.az_output import inventories_in_output
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
-from controller.importing.inventory import CannotImportError, at, mapping, set_ref, text
+from controller.importing.inventory import SETS, CannotImportError, at, mapping, text
+from controller.importing.old_sets import any_set_ref, is_old, kind_of
 from controller.importing.secrets import as_secrets
 from controller.importing.terraform_state import inventories_in_state
 
@@ -38,10 +40,12 @@ class Target:
     subscription: str
     group: str
     name: str
+    kind: str = ""
 
-    def matches(self, ref: ScaleSetRef) -> bool:
-        """Whether a scale set of a file is meant."""
+    def matches(self, ref: ScaleSetRef, kind: str = SETS) -> bool:
+        """Whether a set of a file is meant."""
         pairs = (
+            (self.kind, kind),
             (self.subscription, ref.subscription),
             (self.group, ref.resource_group),
             (self.name, ref.name),
@@ -63,18 +67,25 @@ class ImportRequest:
     parameters: str | None
     location: str | None
     ignore_capacity: bool
+    from_az: tuple[str, ...] = ()
 
     @property
     def file(self) -> str | None:
-        """The state or template."""
-        return self.from_terraform or self.from_template
+        """The state, plan or template, or the first file with the output of az."""
+        return self.from_terraform or self.from_template or next(iter(self.from_az), None)
+
+    @property
+    def names_subscription(self) -> bool:
+        """Whether the source says itself which scale sets it has, and where they are."""
+        return bool(self.from_terraform or self.from_az)
 
     def target(self) -> Target:
         """Check the options. Raises ``click.UsageError``."""
         rules = (
             (self.scale_set and self.group, "name either a scale set or --all GROUP"),
             (self.from_terraform and self.from_template, "--from-terraform and --from-template exclude each other"),
-            (not (self.scale_set or self.group or self.from_terraform), "name a scale set as GROUP/NAME, or a resource group with --all GROUP"),
+            (self.from_az and (self.from_terraform or self.from_template), "--from-az excludes --from-terraform and --from-template"),
+            (not (self.scale_set or self.group or self.names_subscription), "name a scale set as GROUP/NAME, or a resource group with --all GROUP"),
             (self.name and not self.scale_set, "--name needs one scale set, as GROUP/NAME"),
             (self.name and not _FLEET.fullmatch(self.name), "--name must have 1 to 36 lower-case letters, digits and hyphens, and start with a letter"),
             (self.parameters and not self.from_template, "--parameters needs --from-template"),
@@ -96,8 +107,9 @@ class ImportRequest:
         return found
 
     def _named(self) -> Target:
-        if ref := set_ref(self.scale_set or ""):
-            return Target(ref.subscription, ref.resource_group, ref.name)
+        arm_id = self.scale_set or ""
+        if ref := any_set_ref(arm_id):
+            return Target(ref.subscription, ref.resource_group, ref.name, kind_of(arm_id))
         group, _, name = (self.scale_set or self.group or "").partition("/")
         return Target(self.subscription or "", group, name)
 
@@ -105,18 +117,20 @@ class ImportRequest:
 def inventories_of_file(request: ImportRequest, target: Target) -> list[Inventory]:
     """Return the scale sets of the state or template that are meant. Raises ``CannotImportError``."""
     path = request.file or "-"
-    file = "standard input" if path == "-" else path
+    file = " with ".join(map(_shown_file, request.from_az or [path]))
     try:
-        document = _read_json(path, file)
-        if request.from_terraform:
-            found = inventories_in_state(document, file)
+        if request.from_az:
+            saved = {_shown_file(one): _read(one, _shown_file(one)) for one in request.from_az}
+            found = inventories_in_output(saved, file)
+        elif request.from_terraform:
+            found = inventories_in_state(_read_json(path, file), file)
         else:
-            found = _in_template(document, file, request, target)
+            found = _in_template(_read_json(path, file), file, request, target)
     except RecursionError:
         raise CannotImportError(
             f"{file} is nested too deeply, or its values refer to each other"
         ) from None
-    meant = [one for one in found if target.matches(one.ref)]
+    meant = [one for one in found if target.matches(one.ref, kind_of(text(one.scale_set, "id")))]
     if not meant:
         names = [_shown(one.ref, target) for one in found]
         raise CannotImportError(
@@ -134,6 +148,10 @@ def inventories_of_file(request: ImportRequest, target: Target) -> list[Inventor
         ):
             raise CannotImportError(f"{file} has an invalid id of a scale set: {quoted(ref.id)}")
     return meant
+
+
+def _shown_file(path: str) -> str:
+    return "standard input" if path == "-" else path
 
 
 def _shown(ref: ScaleSetRef, target: Target) -> str:
@@ -176,7 +194,7 @@ def _in_template(
         f"Remove the scale set and its VMs from {quoted(file)}: deploying it again would undo the adoption. "
         "Do not deploy the rest in complete mode or as a deployment stack that deletes resources: both would delete them"
     )
-    warnings = [advice]
+    warnings = []
     if result.may_lack_sets and not target.name:
         warnings.append(
             f"Parts of {quoted(file)} could not be evaluated, and may have more scale sets. "
@@ -184,17 +202,25 @@ def _in_template(
         )
     secrets = as_secrets(result.secure)
     return [
-        replace(one, warnings=(*warnings, *one.warnings), unknown=tuple(unknown), secrets=secrets)
+        replace(
+            one,
+            warnings=(*([] if is_old(one.scale_set) else [advice]), *warnings, *one.warnings),
+            unknown=tuple(unknown),
+            secrets=secrets,
+        )
         for one in found
     ]
 
 
 def _read_json(path: str, file: str) -> Resource:
+    return _parsed(_read(path, file), path, file)
+
+
+def _read(path: str, file: str) -> bytes:
     try:
-        content = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
+        return sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
     except OSError as error:
         raise CannotImportError(f"{file} cannot be read: {error.strerror}") from error
-    return _parsed(content, path, file)
 
 
 def _parsed(content: bytes, path: str, file: str) -> Resource:

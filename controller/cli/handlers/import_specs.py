@@ -16,7 +16,15 @@ from controller.core.model.phrases import counted, some
 from controller.importing.adoption_check import checked
 from controller.importing.commented_yaml import visible
 from controller.importing.fleet_spec import describe, fleet_name, managing_fleet
-from controller.importing.inventory import CannotImportError, UnsuitableError
+from controller.importing.inventory import (
+    AVAILABILITY_SETS,
+    SETS,
+    CannotImportError,
+    UnsuitableError,
+    text,
+)
+from controller.importing.old_sets import is_old, kind_of, set_id
+from controller.importing.terraform_removal import removed_blocks
 from controller.importing.valid_spec import finish
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
@@ -51,6 +59,12 @@ def import_sets(request: ImportRequest, source: ProviderOptions, printer: Printe
         files = {Path(request.output_dir, f"{one.fleet.name}.yaml"): one.text for one in run.specs}
         write_new_specs(request.output_dir, files, "move it away, or choose another --output-dir")
     _report(run.specs, request.output_dir, printer, is_read=source.provider == "azure")
+    if removed := removed_blocks(run.sources).rstrip("\n"):
+        # Standard output has either the specs or these.
+        if request.output_dir is None:
+            printer.message(f"\n{removed}")
+        else:
+            write(removed)
     return Exit.DONE
 
 
@@ -60,36 +74,50 @@ class _Import:
     target: Target
     printer: Printer
     specs: list[ImportedSpec] = field(default_factory=list)
+    sources: list[Inventory] = field(default_factory=list)
 
     def from_file(self) -> None:
         for inventory in inventories_of_file(self.request, self.target):
             try:
                 self.specs.append(finish(self._draft(inventory)))
+                self.sources.append(inventory)
             except UnsuitableError as error:
                 self._skip(error)
 
     async def from_azure(self, reader: Reader) -> None:
-        for ref, in_file in (await self._sets(reader)).items():
+        check = not self.request.ignore_capacity
+        for (ref, kind), in_file in (await self._sets(reader)).items():
             try:
-                found = await reader.inventory(ref, check_capacity=not self.request.ignore_capacity)
+                found = await reader.inventory(ref, check_capacity=check, kind=kind)
                 if in_file is not None:
                     warnings = (*in_file.warnings, *found.warnings)
                     found = replace(found, warnings=warnings, secrets=in_file.secrets)
                 draft = self._draft(found)
-                self.specs.append(await checked(draft, reader.provider, reader.clock))
+                self.specs.append(
+                    await _checked_migration(draft, found, reader)
+                    if is_old(found.scale_set)
+                    else await checked(draft, reader.provider, reader.clock)
+                )
+                self.sources += filter(None, [in_file])
             except UnsuitableError as error:
                 self._skip(error)
 
-    async def _sets(self, reader: Reader) -> dict[ScaleSetRef, Inventory | None]:
-        """Return the scale sets to read, with what a file says about them."""
+    async def _sets(self, reader: Reader) -> dict[tuple[ScaleSetRef, str], Inventory | None]:
+        """Return the sets to read and their types, with what a file says about them."""
         target = self.target
-        if not target.subscription and not self.request.from_terraform:
+        if not target.subscription and not self.request.names_subscription:
             target = replace(target, subscription=await _only_subscription(reader))
         if self.request.file:
-            return {one.ref: one for one in inventories_of_file(self.request, target)}
+            in_file = inventories_of_file(self.request, target)
+            return {(one.ref, kind_of(text(one.scale_set, "id"))): one for one in in_file}
+        place = target.subscription, target.group
         if target.name:
-            return {ScaleSetRef(target.subscription, target.group, target.name, ""): None}
-        found = await reader.scale_sets(target.subscription, target.group)
+            ref = ScaleSetRef(*place, target.name, "")
+            return {(ref, target.kind or await _kind_by_name(ref, reader)): None}
+        found = [
+            *((one, SETS) for one in await reader.scale_sets(*place)),
+            *((one, AVAILABILITY_SETS) for one in await reader.availability_sets(*place)),
+        ]
         if not found:
             raise CannotImportError(
                 f"the resource group {target.group} has no scale set, or does not exist",
@@ -116,6 +144,25 @@ class _Import:
         self.printer.message(self.printer.err.wrap(visible(f"skipped: {error}"), "  ", first=""))
 
 
+async def _kind_by_name(ref: ScaleSetRef, reader: Reader) -> str:
+    """A name means an availability set only if no scale set has it."""
+    is_old_set = not await reader.exists(ref.id) and await reader.exists(
+        set_id(ref, AVAILABILITY_SETS)
+    )
+    return AVAILABILITY_SETS if is_old_set else SETS
+
+
+async def _checked_migration(draft: Draft, old: Inventory, reader: Reader) -> ImportedSpec:
+    """Finish a draft, unless a migration has begun or the name of its scale set is taken."""
+    imported = finish(draft)
+    if await reader.exists(imported.fleet.ref.id):
+        raise UnsuitableError(
+            f"{old.ref.name} would migrate to the scale set {imported.fleet.ref.name}, which exists already",
+            "use the spec of that scale set, or choose another --name",
+        )
+    return imported
+
+
 async def _only_subscription(reader: Reader) -> str:
     found = await reader.subscriptions()
     if len(found) != 1:
@@ -129,14 +176,14 @@ async def _only_subscription(reader: Reader) -> str:
 
 
 def _print(specs: list[ImportedSpec]) -> None:
-    text = "---\n".join(one.text for one in specs)
-    errors = compile_specs([SourceFile("specs.yaml", text.encode())]).errors if specs[1:] else ()
+    whole = "---\n".join(one.text for one in specs)
+    errors = compile_specs([SourceFile("specs.yaml", whole.encode())]).errors if specs[1:] else ()
     if errors:
         raise CommandError(
             f"the specs do not fit into one file: {errors[0].message}", hint="add --output-dir DIR"
         )
     # Secrets were left out. Masking more would change what the spec says.
-    write(text.rstrip("\n"))
+    write(whole.rstrip("\n"))
 
 
 def _report(
@@ -145,7 +192,12 @@ def _report(
     for one in specs:
         fleet = one.fleet
         place = "" if folder is None else f", in {Path(folder, f'{fleet.name}.yaml')}"
-        printer.message(f"{fleet.name}: {counted(len(fleet.adopt), 'VM')} to adopt{place}")
+        work = (
+            f"migrates from {visible(fleet.migration.name)} to {counted(fleet.replicas, 'new VM')}"
+            if fleet.migration
+            else f"{counted(len(fleet.adopt), 'VM')} to adopt"
+        )
+        printer.message(f"{fleet.name}: {work}{place}")
         for warning in one.warnings:
             printer.message(_wrapped(visible(warning), printer))
     more = ("--dry-run",) if is_read else ("--provider", "azure", "--dry-run")

@@ -1,0 +1,133 @@
+"""Reads what ``az vmss show``, ``az vm list`` and the like have printed, as the ARM documents that az was given.
+
+az lifts the content of ``properties`` into its parent and adds some names of its own. Older versions also print
+null for each property that is not set.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from controller.core.model.phrases import some
+from controller.importing.commented_yaml import quoted
+from controller.importing.file_inventory import inventories_in
+from controller.importing.inventory import CannotImportError, at, entries, present, text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from controller.importing.inventory import Fields, Inventory, Resource
+
+_OUTSIDE = frozenset(
+    "etag extendedLocation id identity location managedBy name placement plan properties resources sku tags type zones".split()  # noqa: SIM905 -- one line instead of 14
+)
+"""What a resource has beside its ``properties``."""
+_WITH_PROPERTIES = frozenset(
+    "extensions ipConfigurations networkInterfaceConfigurations networkInterfaces publicipaddressconfiguration resources subnets".lower().split()
+)
+"""The names below which objects have ``properties`` of their own."""
+_OF_USERS = frozenset({"tags", "settings", "protectedSettings"})
+_OF_AZ = frozenset(
+    "additionalProperties fqdns macAddresses powerState privateIps publicIps resourceGroup".split()  # noqa: SIM905 -- one line instead of 7
+)
+_EXTENSION_TYPES = ("typePropertiesType", "virtualMachineExtensionType", "type1")
+_EVICTED = (
+    "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them"
+)
+
+
+def inventories_in_output(saved: Mapping[str, bytes], file: str) -> list[Inventory]:
+    """Return the sets in files, which are given by name. Raises ``CannotImportError``."""
+    printed = [one for name, content in saved.items() for one in _printed(content, name)]
+    by_id: dict[str, Resource] = {}
+    for resource in map(_resource, printed):
+        # Extensions are resources of their own, unless only their ids are listed.
+        for one in (resource, *entries(resource, "resources")):
+            key = text(one, "id").lower()
+            if at(one, "properties") or key not in by_id:
+                by_id[key] = {"type": _type_in(text(one, "id")), **one}
+    evicted = {text(one, "id") for one in printed if _is_evicted(one)}
+    read = [one for one in by_id.values() if at(one, "properties")]
+    return [_with_gaps(one, by_id, evicted) for one in inventories_in(read, file)]
+
+
+def _printed(content: bytes, file: str) -> Iterator[Resource]:
+    """Yield the resources in the output of one or more commands."""
+    try:
+        rest = content.decode(json.detect_encoding(content)).strip()
+        documents = []
+        while rest or not documents:
+            document, end = json.JSONDecoder(parse_constant=str).raw_decode(rest)
+            documents.append(document)
+            rest = rest[end:].lstrip()
+    except ValueError as error:
+        raise CannotImportError(
+            f"{file} is not JSON: {error}", "save the output of az with --output json"
+        ) from error
+    for document in documents:
+        for one in document if isinstance(document, list) else [document]:
+            if not _type_in(text(one, "id")):
+                raise CannotImportError(
+                    f"{file} has an entry that is not a resource with its id",
+                    "save the whole output of `az vmss show` or `az vm list`, without --query",
+                )
+            yield one
+
+
+def _type_in(arm_id: str) -> str:
+    _, found, below = arm_id.rpartition("/providers/")
+    namespace, *parts = below.split("/")
+    return "/".join((namespace, *parts[::2])) if found and parts else ""
+
+
+def _resource(printed: Resource) -> Fields:
+    found = _restored(printed)
+    outside = {name: one for name, one in found.items() if name in _OUTSIDE}
+    inside = {name: one for name, one in found.items() if name not in _OUTSIDE}
+    # `type` means both the type of the resource and that of an extension.
+    kinds = [inside.pop(name, None) for name in _EXTENSION_TYPES]
+    if "/" not in text(outside, "type"):
+        kinds.append(outside.pop("type", None))
+    inside |= present(type=next(filter(None, kinds), None))
+    return outside | present(properties=inside)
+
+
+def _restored(value: Any, name: str = "") -> Any:
+    if name in _OF_USERS:
+        return value
+    if isinstance(value, list):
+        return [_restored(one, name) for one in value]
+    if not isinstance(value, Mapping):
+        return value
+    if name.lower() in _WITH_PROPERTIES:
+        return _resource(value)
+    return {
+        key: _restored(one, key)
+        for key, one in value.items()
+        if one is not None and key not in _OF_AZ
+    }
+
+
+def _is_evicted(printed: Resource) -> bool:
+    is_spot = text(printed, "priority").lower() in {"spot", "low"}
+    return is_spot and text(printed, "powerState").lower().startswith("vm deallocat")
+
+
+def _with_gaps(inventory: Inventory, by_id: Mapping[str, Resource], evicted: set[str]) -> Inventory:
+    """Name what the VMs refer to and the files lack, with the command that prints it."""
+    vms = [by_id[text(one, "id").lower()] for one in inventory.vms]
+    path = "properties.networkProfile.networkInterfaces"
+    listed = {
+        "az vm list --show-details": [one for vm in vms for one in entries(vm, "resources")],
+        "az network nic list": [one for vm in vms for one in entries(vm, path)],
+    }
+    unknown = []
+    for command, references in listed.items():
+        ids = (text(one, "id") for one in references if not inventory.find(one))
+        if names := sorted({quoted(one.rpartition("/")[2]) for one in ids}):
+            unknown.append(f"{some(names)} (add the output of `{command}`)")
+    not_adopted = {text(one, "name"): _EVICTED for one in vms if text(one, "id") in evicted}
+    return replace(inventory, unknown=tuple(unknown), not_adopted=not_adopted)
