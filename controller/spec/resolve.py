@@ -11,6 +11,7 @@ from controller.spec import values as autoscale_values
 from controller.spec.azure.local_disks import keeps_data_on_host
 from controller.spec.azure.vm import vm_properties
 from controller.spec.digest import fingerprints, sha256
+from controller.spec.missing import still_missing
 from controller.spec.model.fleet import APPROVE
 from controller.spec.model.names import parse_time
 from controller.spec.model.windows import (
@@ -207,6 +208,7 @@ def _pool(document: FleetDocument, view: PoolView, payloads: Mapping[Path, str])
         template=_template(view, payloads),
         subnets=(view.template and view.template.network.subnets) or (),
         nat_rules=_nat_rules(view),
+        missing=_missing(view),
         spot=_spot(view),
         size_allocation=values.SizeAllocation(allocation or "Ranked"),
         autoscale=resolve_autoscale(view.autoscale) if view.autoscale else None,
@@ -237,6 +239,13 @@ def _nat_rules(view: PoolView) -> tuple[tuple[str, ...], ...]:
     nics = (view.template.network, *view.template.nics) if view.template else ()
     rules = tuple(nic.inbound_nat_rules for nic in nics)
     return rules if any(rules) else ()
+
+
+def _missing(view: PoolView) -> tuple[str, ...]:
+    if view.template is None or not view.template.missing:
+        return ()
+    written = view.template.model_dump(by_alias=True, exclude_unset=True)
+    return still_missing(view.template.missing, written)
 
 
 def _spot(view: PoolView) -> values.Spot | None:

@@ -297,6 +297,8 @@ class Pool:
     nat_rules: tuple[tuple[str, ...], ...] = ()
     """The inbound NAT rules of each NIC of a slot. They are no part of the template, so an edit replaces no VM."""
     """The subnets for the primary NIC, if the spec lists them. The template has the first one."""
+    missing: tuple[str, ...] = ()
+    """What new VMs need and the template still lacks."""
 
     @property
     def wanted(self) -> WantedCount:

@@ -30,6 +30,7 @@ from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
+from controller.core.protection.creation_stop import incomplete_template
 from controller.core.rollout import advance, outage, sources
 from controller.core.rollout.failures import progress_deadline
 from controller.core.scaling.kept_workers import is_switched_off
@@ -170,6 +171,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     if one.has_begun(record) and record and record.acted_at and one.action is not Action.UPDATE:
         return one
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
+    one = one.hindered(_incomplete(context, one), Effect.FORBIDS, needs_person=True)
     obstacle = slots.replacement_obstacle(context, one) or successor.obstacle_to_marking(
         context, one
     )
@@ -197,6 +199,13 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         if has_run and one.member.instance.power_state is PowerState.UNKNOWN:
             one = one.hindered(_UNSEEN, Effect.HALTS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _incomplete(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """Return that work needs a new VM, for which the template lacks something."""
+    needs_helper = one.reason in _PLANNED_RESTARTS and restarts_with_substitute(context.fleet)
+    needs_vm = one.action is Action.REPLACE or needs_helper
+    return incomplete_template(context.pools[one.member.name]) if needs_vm else None
 
 
 def _lacking_helper(context: PlanningContext, one: Candidate) -> Blocked | None:

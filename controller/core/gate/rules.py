@@ -22,6 +22,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
+from controller.core.protection.creation_stop import incomplete_template
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -141,6 +142,14 @@ def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
     return replace(found, detail=words)
 
 
+def _successor_is_described(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """No VM makes way for one that an incomplete template cannot create, not even a VM that is off: it has its disks."""
+    has_failed = proposal.reason in {Reason.EVICTED, Reason.FAILED_CREATE}
+    if not proposal.deletes or not (has_failed or proposal.kind & WORK):
+        return None
+    return incomplete_template(ledger.context.pools[proposal.member.name])
+
+
 def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """A VM is replaced only if its pool keeps its size, apart from ``maxUnavailable``."""
     context, name = ledger.context, proposal.member.name
@@ -229,6 +238,7 @@ RULES = (
     # What a person has forbidden comes first: it does not end by waiting, so it is the reason to show.
     Rule(_protected, Kind.CLEAN_UP | _SHRINKING | WORK),
     Rule(_approved, Kind.POOL_REMOVAL | Kind.DISRUPTION),
+    Rule(_successor_is_described, Kind.CLEAN_UP | WORK),
     Rule(_failed_recently, Kind.CLEAN_UP),
     Rule(_meltdown, Kind.INFERRED),
     Rule(_max_delete, Kind.INFERRED),

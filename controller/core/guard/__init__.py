@@ -234,6 +234,14 @@ def _suspensions(proposal: Proposal) -> Iterator[str]:
         yield "VMs or the scale set would be deleted while deletions are suspended"
 
 
+def _incomplete_templates(proposal: Proposal) -> Iterator[str]:
+    """No VM is created from a template that lacks something."""
+    incomplete = {pool.name for pool in proposal.fleet.pools if pool.missing}
+    for step in proposal.plan.creates:
+        if step.pool in incomplete:
+            yield f"{step.instance} would be created from an incomplete template"
+
+
 def _extensions(proposal: Proposal) -> Iterator[str]:
     """An extension is in the spec, and is installed on a VM of the fleet that stays and does not have it."""
     fleet, observed, plan = proposal.fleet, proposal.observed, proposal.plan
@@ -295,6 +303,7 @@ RULES: tuple[Callable[[Proposal], Iterator[str]], ...] = (
     guard_quarantine.check_scale_in,
     _fleet_deletion,
     _suspensions,
+    _incomplete_templates,
     _extensions,
     disruption.check,
     guard_workers.deleted_disks,

@@ -96,6 +96,7 @@ class Prevented(StrEnum):
     UNIFORM_SET = "UniformSet"
     NAMING = "Naming"
     OTHER_CONTROLLER = "OtherController"
+    TEMPLATE_INCOMPLETE = "TemplateIncomplete"
     NO_OUTBOUND = "NoOutbound"
     NETWORK_MISSING = "NetworkMissing"
     BASIC_LOAD_BALANCER = "BasicLoadBalancer"

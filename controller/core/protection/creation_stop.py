@@ -1,4 +1,4 @@
-"""What stops every creation in a pass: a ReadOnly lock, a suspension, or too many failed creations.
+"""What stops every creation in a pass: a ReadOnly lock, a suspension, an incomplete template, or too many failed creations.
 
 If VMs whose creation failed cannot be deleted, each pass would add new ones. So creations stop when there are more of
 them than ``limits.overshoot`` and than desired VMs. Evicted VMs and a surplus of running VMs stop no creations: Azure
@@ -10,16 +10,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Phase, classify
+from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection import limits, locks, suspension
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
+    from controller.spec.values import Pool
 
 
-def creation_stop(context: PlanningContext) -> Blocked | None:
-    """Why no VM may be created in this pass; None if VMs may be created."""
+def creation_stop(context: PlanningContext, pool: Pool) -> Blocked | None:
+    """Why no VM may be created in a pool in this pass; None if VMs may be created."""
     lock = locks.creation_lock(context.fleet.ref, context.observed.locks)
     if lock is not None:
         where = locks.describe_scope(context.fleet.ref, lock.scope)
@@ -31,7 +33,16 @@ def creation_stop(context: PlanningContext) -> Blocked | None:
         context.fleet.limits, "overshoot", context.now
     ):
         return overshoot_block(context)
-    return None
+    return incomplete_template(pool)
+
+
+def incomplete_template(pool: Pool) -> Blocked | None:
+    """The plan's entry for a creation or replacement that ``template.missing`` prevents; None if nothing is missing."""
+    if not pool.missing:
+        return None
+    words = f"the template lacks {some(pool.missing)}, so no VM is created or replaced"
+    remedy = "add what new VMs need, and remove the other entries from `template.missing`"
+    return Blocked(Prevented.TEMPLATE_INCOMPLETE, f"{words}; {remedy}")
 
 
 def is_overshot(context: PlanningContext) -> bool:

@@ -462,7 +462,7 @@ def _create(
     context = current.context
     layout = _layout_for_creation(current, pool, before)
     present = layout.by_domain()
-    stop = creation_stop(context) or network_preflight.creation_blocker(context, version)
+    stop = creation_stop(context, pool) or network_preflight.creation_blocker(context, version)
     if stop:
         return PoolChange(pool, present, present, blocked=(stop,) * units)
     returning = () if before else pending_deletions.may_return(context, pool)[:units]

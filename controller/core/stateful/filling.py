@@ -93,7 +93,7 @@ class _Filler:
         """Prepare a slot, find it ready for a VM, or say why it gets none."""
         context, inventory = self._context, vacancy.inventory
         found = (
-            creation_stop(context)
+            creation_stop(context, vacancy.version)
             or network_preflight.creation_blocker(context, vacancy.version)
             or inventories.obstacle(context, inventory)
             or _late_request(context, inventory)

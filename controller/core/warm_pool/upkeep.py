@@ -84,7 +84,8 @@ def _is_still_needed(warm_draft: WarmPoolDraft, member: Member) -> bool:
     pool = context.pool_of(member)
     # Its pool may have been removed by mistake, so it stays as long as the members.
     is_of_removed_pool = any(vm.pool == member.pool for vm in context.by_phase.outside)
-    cannot_be_replaced = suspension.block(context.fleet, Process.CREATE, context.now)
+    is_suspended = suspension.active(context.fleet, Process.CREATE, context.now)
+    cannot_be_replaced = is_suspended or (pool and pool.missing)
     return is_of_removed_pool or bool(pool and fitness.wanted(pool) and cannot_be_replaced)
 
 

@@ -35,6 +35,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.UNIFORM_SET: "use another `scaleSet` for the fleet",
     Prevented.NAMING: "undo the edit of `template.naming`, or create a new fleet",
     Prevented.OTHER_CONTROLLER: "stop the other controller, use its spec, or approve the takeover",
+    Prevented.TEMPLATE_INCOMPLETE: "add the field to the template, or remove its entry from `template.missing`",
     Prevented.NO_OUTBOUND: "give the VMs outbound access in one of the four ways listed in the plan",
     Prevented.NETWORK_MISSING: "create the resource, or use another one",
     Prevented.BASIC_LOAD_BALANCER: "upgrade the load balancer to Standard, or use another one",

@@ -31,6 +31,8 @@ from controller.spec.model.storage import DataDisk, Image, OsDisk, Plan
 class Template(SpecModel):
     """Template of the VMs. Size, priority and placement are chosen for each VM."""
 
+    missing: ListOf[NonEmpty] = ()
+    """What new VMs need and this template lacks, such as `customData`. No VM is created or replaced until each of these fields is set, or its entry is removed."""
     os: Literal["Linux", "Windows"] = "Linux"
     """Operating system of the image."""
     image: Image

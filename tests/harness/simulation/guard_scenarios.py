@@ -329,6 +329,12 @@ PREVENTED: Mapping[Prevented, GuardScenario] = {
     Prevented.UNKNOWN_MEMBER: GuardScenario(action=_seeing(ScaleSetSnapshot, _without_tags)),
     Prevented.UNIFORM_SET: GuardScenario(action=_seeing(ScaleSetSnapshot, _uniform)),
     Prevented.OTHER_CONTROLLER: GuardScenario(action=_seeing(ScaleSetSnapshot, _managed_elsewhere)),
+    Prevented.TEMPLATE_INCOMPLETE: GuardScenario(
+        target=6,
+        edit=lambda text: text.replace(
+            b"  template:\n", b"  template:\n    missing: [customData]\n"
+        ),
+    ),
     Prevented.NO_OUTBOUND: GuardScenario(
         target=6,
         action=_scenario_change(strict=True, subnets=(KnownSubnet(SUBNET, nat_gateway=False),)),
