@@ -84,6 +84,7 @@ def resolve(document: FleetDocument, origin: Origin, payloads: Mapping[Path, str
         gone_hooks=spec.gone_hooks,
         holds=_holds(spec.protection),
         adopt=spec.adopt,
+        replaces_adopted=spec.adoption_policy == "Replace",
         migration=None
         if spec.migrate_from is None
         else values.Migration(spec.migrate_from, values.Direction(spec.migration or "Forward")),

@@ -609,6 +609,8 @@ class Fleet:
     migration: Migration | None = None
     gone_hooks: tuple[str, ...] = ()
     naming: Naming | None = None
+    replaces_adopted: bool = False
+    """Whether adopted VMs take part in rollouts, repair and rebalancing."""
 
     @property
     def vm_prefix(self) -> str:

@@ -11,7 +11,9 @@ from controller.cli.handlers.load_specs import select_one
 from controller.cli.handlers.rollout_status import daemon_with_other_template, differs_from_record
 from controller.cli.handlers.scale_set_tags import CommandOptions, TagChange, open_access
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.model.phrases import some
 from controller.core.model.tags import ROLLOUT, WAVE
+from controller.core.protection import adopted_commands
 from controller.core.rollout import advance, control
 from controller.core.rollout.control import Command
 from controller.core.rollout.progress import (
@@ -155,6 +157,8 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
         lines.append(_UNDONE)
     if action is Command.PAUSE:
         return lines
+    if left_out := adopted_commands.left_out(before, action, chosen):
+        lines.append(f"This leaves out {some(left_out)}: {adopted_commands.WHY[action]}.")
     if any(one.pause for one in after):
         return [*lines, f"It stays paused until `evenkeel rollout resume {title}`."]
     if is_paused and action is not Command.RESUME:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from controller.cli.output.describe_text import pairs, scaling_lines
 from controller.cli.output.history_text import problem_pairs
 from controller.cli.output.plan_text import disruption_lines
 from controller.core.model.reasons import Reason
+from controller.core.protection.adopted_commands import WHY
 from controller.core.rollout.rollout_notes import TAGS_LOST, has_lost_tags
 from controller.formats.views.disruption_entries import disruption_of, lifecycle_entries
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,
+    drift_of,
     instances_of,
     replacement_words,
 )
@@ -76,6 +79,7 @@ def explain_instance_text(
     lines += pairs(
         [
             *_problem_pairs(fleet_view, name),
+            *_drift_pairs(fleet_view, name),
             ("can be deleted", deletable_words(facts) if facts else ""),
             ("planned change", _planned(fleet_view, name, facts, row)),
             ("reason", row.why if row else _why_unchanged(fleet_view.plan, facts)),
@@ -122,15 +126,29 @@ def explain_document(fleet_view: FleetView, name: str | None) -> dict[str, Json]
         steps: dict[str, Json] = {"steps": [_row_document(row) for row in rows]}
         return document | steps | lifecycle_entries(fleet_view.plan) | fleet_view.scaling_entry()
     facts, row = find_instance(fleet_view, name)
-    problem = _problem(fleet_view, name)
+    problem, fields = (
+        _problem(fleet_view, name),
+        drift_of(fleet_view.observed_fleet, fleet_view.plan, name),
+    )
     return document | {
         "problem": problem_entry(problem) if problem else None,
         "instance": facts.document() if facts else None,
         "mayBeDeleted": bool(facts and facts.owned and facts.obstacle is None),
         "rule": deletable_words(facts) if facts else None,
         "step": _row_document(row) if row else None,
+        **({"drift": [asdict(field) for field in fields]} if fields else {}),
         **(disruption_of(fleet_view.plan, facts.name) if facts else {}),
     }
+
+
+def _drift_pairs(fleet_view: FleetView, name: str) -> list[tuple[str, str]]:
+    seen = fleet_view.observed_fleet
+    fields = drift_of(seen, fleet_view.plan, name)
+    found = [("differs in", "; ".join(field.text for field in fields))] if fields else []
+    named = (member for member in seen.observed.owned if member.name.lower() == name.lower())
+    if found and any(member.is_exempt(seen.fleet) for member in named):
+        found.append(("adopted", WHY["restart"]))
+    return found
 
 
 def _lost_tags(fleet_view: FleetView) -> list[str]:

@@ -56,7 +56,7 @@ class RolloutStatus:
 
     @property
     def adopted(self) -> list[str]:
-        """The VMs that were adopted, which only commands replace."""
+        """The VMs that were adopted."""
         return [one.name for one in self.context.observed.owned if one.adopted]
 
     @property
@@ -170,9 +170,10 @@ def _waits(one: Disruption, now: datetime, before: str) -> str:
 
 def _last_lines(found: RolloutStatus) -> Iterator[str]:
     yield from _pending(found)
-    if found.adopted:
-        yield f"adopted, and changed only by commands: {some(found.adopted)}"
     fleet, plan = found.context.fleet, found.plan
+    if found.adopted:
+        how = "replaced if they differ" if fleet.replaces_adopted else "changed only by commands"
+        yield f"adopted, and {how}: {some(found.adopted)}"
     if not fleet.update.rolling:
         why = "update.type is OnDelete" if fleet.update.is_given else "the spec has no update"
         yield f"no rollouts, because {why}: edits of the template reach only new VMs"

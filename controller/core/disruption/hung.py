@@ -15,7 +15,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.pace import read_pace
 from controller.core.model.availability import Answer
 from controller.core.model.hooks import HookPhase, HookResult
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import number_of
 from controller.core.protection import suspension
 from controller.spec.values import Action, Process
 
@@ -50,7 +50,7 @@ def failed_before_drain(context: PlanningContext, member: Member) -> bool:
 def _may_be_due_to_hook(context: PlanningContext, member: Member) -> bool:
     if not _is_closed_by_hooks(context, member) or failed_before_drain(context, member):
         return False
-    return serial_of(member.name) not in read_pace(context.observed).served_closed
+    return number_of(member) not in read_pace(context.observed).served_closed
 
 
 def _is_closed_by_hooks(context: PlanningContext, member: Member) -> bool:
@@ -62,13 +62,12 @@ def served_closed(context: PlanningContext, stored: tuple[int, ...]) -> tuple[in
     """Return the serial numbers of the VMs in a drain whose probe the hooks have not made fail."""
     if context.fleet.repair is None or not context.disruption_records:
         return ()
-    own = (member for member in context.by_phase.active if not member.adopted)
+    own = (member for member in context.by_phase.active if not member.is_exempt(context.fleet))
     closed = (member for member in own if _is_closed_by_hooks(context, member))
     return tuple(
-        serial
+        number_of(member)
         for member in closed
-        if (serial := serial_of(member.name))
-        and _has_served(context, member, was_recorded=serial in stored)
+        if _has_served(context, member, was_recorded=number_of(member) in stored)
     )
 
 

@@ -14,7 +14,7 @@ from controller.core.disruption.order import in_order
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
-from controller.core.rollout import advance, failures, in_place, members, sources, steps
+from controller.core.rollout import adopted, advance, failures, in_place, members, sources, steps
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action, ReplacePolicy
@@ -77,6 +77,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
         is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
         its_why = restarted if is_restarted else why
+        if member.adopted:
+            its_why = adopted.why_outdated(context, pool, progress, member) or restarted
         found = Candidate(member, Reason.DRIFTED, its_why, action, is_scheduled=is_scheduled)
         if is_never and action is Action.REPLACE:
             found = found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
@@ -164,7 +166,7 @@ def find_expired(context: PlanningContext) -> Iterator[Candidate]:
     days = context.fleet.update.expire_after_days
     for member in context.by_phase.active if days else ():
         end = expires_at(member, days or 0)
-        if end and end <= context.now and not member.adopted:
+        if end and end <= context.now and not member.is_exempt(context.fleet):
             why = f"it is older than update.expireAfterDays ({days}) allows"
             found = Candidate(member, Reason.EXPIRED, why, is_scheduled=True)
             yield after_rollout(context, found)

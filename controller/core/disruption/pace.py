@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.streaks import Streak, parse_streaks
 from controller.core.model import tag_values
 from controller.core.model.availability import is_also_degraded
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import number_of
 from controller.core.model.tags import DISRUPTIONS
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class Pace:
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
         times = self.unhealthy if is_also_degraded(member.instance, now) else self.not_serving
-        return dict(times).get(serial_of(member.name) or 0)
+        return dict(times).get(number_of(member))
 
     def with_marked(self, number: int, now: datetime) -> Pace:
         """Count VMs that are marked now."""

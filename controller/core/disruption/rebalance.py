@@ -64,7 +64,12 @@ def is_refused(context: PlanningContext) -> bool:
 def _candidates(context: PlanningContext) -> Sequence[Candidate]:
     if context.fleet.rebalance is None:
         return ()
-    marked = [(one, reason) for reason in REASONS for one, _ in begun(context, reason)]
+    marked = [
+        (member, reason)
+        for reason in REASONS
+        for member, _ in begun(context, reason)
+        if not member.is_exempt(context.fleet)
+    ]
     if marked:
         return list(_continued(context, marked))
     # One pool at a time, because the spread of each depends on the others.
@@ -125,7 +130,7 @@ def _is_surplus(
 
 def _new(context: PlanningContext, pool: Pool) -> Sequence[Candidate]:
     """Return the VMs of a pool to replace next, or why they wait."""
-    movable = [one for one in members.active(context, pool) if not one.adopted]
+    movable = [one for one in members.active(context, pool) if not one.is_exempt(context.fleet)]
     outside = [one for one in movable if _is_outside(context, one)]
     waiting: list[Candidate] = []
     for reason, chosen, is_urgent in (

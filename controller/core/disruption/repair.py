@@ -46,7 +46,7 @@ def find_unhealthy(context: PlanningContext) -> Iterator[Candidate]:
         record = records.get(member.name)
         if record is None and not context.availability[member.name].is_unavailable:
             continue
-        if member.adopted or member.name in in_rollout:
+        if member.is_exempt(context.fleet) or member.name in in_rollout:
             continue
         if _is_broken(context, member) and (actions := _actions(context, member)):
             yield _with_limits(context, _next_attempt(context, member, record, actions))
@@ -63,7 +63,7 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
     for member in context.by_phase.active:
         record = records.get(member.name)
         own = record if record and record.reason is Reason.STOPPED else None
-        if member.instance.power_state is not PowerState.STOPPED or member.adopted:
+        if member.instance.power_state is not PowerState.STOPPED or member.is_exempt(context.fleet):
             if own and (recent := _after_attempt(context, member, own)):
                 yield recent
         elif context.availability[member.name].phase is Phase.STOPPED:

@@ -13,7 +13,7 @@ from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
 from controller.core.model.reasons import Reason
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import number_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, outage
 from controller.core.rollout.progress import State
@@ -99,7 +99,7 @@ def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
         if records_all or stored or member.instance.zone in failing_zones:
             since = stored or tag_values.next_minute(context.since(member))
             is_degraded = is_also_degraded(member.instance, context.now)
-            times.append((since, serial_of(member.name) or 0, is_degraded))
+            times.append((since, number_of(member), is_degraded))
     oldest = sorted(times)[:MAX_NOT_SERVING]
     return replace(
         before,
@@ -115,9 +115,9 @@ def _unknown(
     times: list[tuple[datetime, int]] = []
     for member in context.by_phase.active:
         found = context.availability[member.name]
-        if not (found.since and found.is_unconfirmed) or member.adopted:
+        if not (found.since and found.is_unconfirmed) or member.is_exempt(context.fleet):
             continue
-        serial = serial_of(member.name) or 0
+        serial = number_of(member)
         # An ordinary start costs no write: the next process knows its deadline, too.
         is_news = context.memory.is_first_pass and not is_ordinary_start(context, member)
         if serial in stored or is_news or found.is_overdue(context.now):
@@ -126,12 +126,12 @@ def _unknown(
 
 
 def _down_members(context: PlanningContext) -> Iterator[Member]:
-    """Yield the VMs with a serial number that are down, although nobody wants that."""
+    """Yield the VMs that are down, although nobody wants that."""
     grows = context.fleet.grows_after_zone_loss
     in_outage = {member.name for member in outage.down_members(context)} if grows else set()
     for member in context.by_phase.active:
         is_down = context.availability[member.name].phase in _DOWN or member.name in in_outage
-        if not is_down or member.adopted or is_off_on_purpose(context, member):
+        if not is_down or member.is_exempt(context.fleet) or is_off_on_purpose(context, member):
             continue
         record = context.disruption_records.get(member.name)
         # After a request, the time starts again.

@@ -306,6 +306,7 @@ RULES: tuple[Callable[[Proposal], Iterator[str]], ...] = (
     _incomplete_templates,
     _extensions,
     disruption.check,
+    disruption.check_adopted,
     guard_workers.deleted_disks,
     guard_workers.lost_jobs,
     guard_zone_loss.check,

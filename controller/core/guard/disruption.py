@@ -11,6 +11,7 @@ from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.spec.values import Action
 from providers.base import PowerState
+from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,6 +25,17 @@ _WITHOUT_RECORD = frozenset(
     {Reason.SCALE_IN, Reason.POOL_REMOVED, Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED}
 )
 _WITHOUT_DRAIN = frozenset({Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED})
+_UNASKED = frozenset(
+    {
+        Reason.DRIFTED,
+        Reason.EXPIRED,
+        Reason.FAILED,
+        Reason.UNHEALTHY,
+        Reason.STOPPED,
+        Reason.MISPLACED,
+        Reason.SPOT_RETURN,
+    }
+)
 _TAGS = ("evenkeel-leaving", "evenkeel-leaving-2", "evenkeel-leaving-3", "evenkeel-leaving-4")
 # Capital letters are requests that wait.
 _ENTRY = re.compile(r"([^:]+(?=:)|\d+):?([A-Za-z].*)")
@@ -49,6 +61,26 @@ def check(proposal: Proposal) -> Iterator[str]:
             yield f"{change.instance} would be drained, but the scale set does not record that yet"
     if fleet.drain is not None:
         yield from _undrained(observed, plan, records)
+
+
+def check_adopted(proposal: Proposal) -> Iterator[str]:
+    """Rollouts, repair and rebalancing touch an adopted VM only if the spec allows it, and never change it in place or lose its data."""
+    fleet, plan = proposal.fleet, proposal.plan
+    adopted = {vm.name: vm for vm in proposal.observed.owned if vm.adopted}
+    deletes = (step for step in plan.deletes if step.reason in _UNASKED)
+    replaced = {victim.instance for step in deletes for victim in step.victims} & adopted.keys()
+    operations = [step for step in plan.operations if step.instance in adopted]
+    repaired = {step.instance for step in operations if step.reason in _UNASKED}
+    for name in () if fleet.replaces_adopted else sorted(replaced | repaired):
+        yield f"{name} would be replaced or repaired, but it is adopted and adoptionPolicy is Keep"
+    for step in operations:
+        if step.action is Action.UPDATE:
+            yield f"{step.instance} would be changed in place, but it is adopted"
+    for name in () if fleet.update.discards_data_disks else sorted(replaced):
+        document = adopted[name].instance.document
+        disks = mappings_in(mapping_in(document or {}, "storageProfile"), "dataDisks")
+        if document is None or any(disk.get("deleteOption") == "Delete" for disk in disks):
+            yield f"{name} would be replaced, but it is adopted and may have data disks that go with it"
 
 
 def _starts_held_vm(observed: Observed, step: Operate) -> bool:

@@ -11,7 +11,7 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Reason
 from controller.core.model.roles import read_list
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import number_of
 from controller.core.model.spot_notices import NoticeType
 from controller.core.model.tags import DISRUPTIONS
 from controller.spec.values import Action, Process
@@ -98,7 +98,7 @@ def _due_for_repair(proposal: Proposal) -> set[str]:
         vm.name
         for vm in observed.abnormal
         if vm.instance.health is Health.UNHEALTHY
-        and (vm.name in remembered or str(serial_of(vm.name)) in recorded)
+        and (vm.name in remembered or str(number_of(vm)) in recorded)
     }
 
 

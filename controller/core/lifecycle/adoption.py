@@ -13,6 +13,7 @@ from controller.core.model.snapshots import is_copy
 from controller.core.model.steps import Tag
 from controller.core.model.tags import FLEET, SERIAL, SURPLUS, adoption_tags
 from controller.core.protection.locks import read_only_lock
+from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
     from collections import Counter
@@ -77,7 +78,9 @@ def surplus(context: PlanningContext) -> int:
         if pool.count:
             members = tuple(one for one in members if context.counts(one) or not one.owned)
         adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
-        total += max(0, min(adopted, len(members) - pool.count))
+        # The successor of a VM that stays after all is surplus without any adoption.
+        doubled = len(find_doubles(context, members)) if adopted else 0
+        total += max(0, min(adopted, len(members) - doubled - pool.count))
     return total
 
 

@@ -26,7 +26,7 @@ from controller.core.model.availability import (
     classify,
 )
 from controller.core.model.hooks import HookResult
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import number_of
 from controller.core.protection import admitted
 from controller.core.rollout.failures import grace_period, progress_deadline
 from controller.core.rollout.versions import known_templates
@@ -346,8 +346,8 @@ def _known_times(context: PlanningContext) -> tuple[dict[str, datetime], dict[st
     for member in context.by_phase.active if pace.not_serving or pace.unhealthy or unknown else ():
         for known, moment in (
             (down, pace.down_since(member, context.now)),
-            (unconfirmed, unknown.get(serial_of(member.name) or 0)),
+            (unconfirmed, unknown.get(number_of(member))),
         ):
-            if moment and not member.adopted:
+            if moment:
                 known[member.name] = min(moment, known.get(member.name, context.now))
     return down, unconfirmed

@@ -10,11 +10,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from controller.core.lifecycle.extensions import extensions_in
 from controller.core.model.steps import FieldDrift, MemberDrift
 from controller.core.model.tags import created_from
-from controller.core.rollout.versions import image_of
+from controller.core.rollout.versions import image_of, is_floating
 from controller.core.stateful.documents import is_of_attachment
-from providers.documents import NamedDocument
+from controller.spec.values import Template
+from providers.documents import NamedDocument, mapping_in, mappings_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.spec.values import Pool
+    from controller.spec.values import Fleet, Pool
     from providers.base import Json
     from providers.documents import Places
 
@@ -40,6 +42,7 @@ WRITE_ONLY = frozenset(
     }
 )
 """Fields that Azure does not return with the VM, or returns in another form."""
+_IMAGE = "storageProfile.imageReference"
 _OF_OTHER_TOOLS = (".createOption", ".disablePasswordAuthentication")
 """No template can attach an existing disk or allow passwords, so an adopted VM with these could never match one."""
 
@@ -55,18 +58,13 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     # A provider may use one document for many identical VMs. It is compared only once.
     compared: dict[tuple[int, int], tuple[FieldDrift, ...]] = {}
     matching: dict[tuple[int, int], bool] = {}
-    sizes = {pool.name: {one.name.lower() for one in pool.sizes} for pool in context.fleet.pools}
     for member in context.by_phase.active:
         pool = context.pools[member.name]
-        fields = _model(pool, member, compared, matching)
-        if fields and context.fleet.identity and context.fleet.identity.keeps_disks:
-            fields = tuple(
-                one for one in fields if not is_of_attachment(one.path, one.wanted, one.found)
-            )
-        if member.instance.size.lower() not in sizes[pool.name]:
-            fields = (_other_size(pool, member), *fields)
-        if pool.template.identity_ids:
-            fields = (*fields, *_missing_identities(pool, member))
+        if member.adopted and context.fleet.replaces_adopted:
+            if fields := of_adopted(context.fleet, pool, member):
+                found.append(MemberDrift(member.name, member.fingerprint or "", fields))
+            continue
+        fields = _fields(context.fleet, pool, member, _model(pool, member, compared, matching))
         older = member.fingerprint is not None and not created_from(
             pool.template, member.fingerprint
         )
@@ -75,6 +73,61 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
         if older or fields:
             found.append(MemberDrift(member.name, member.fingerprint or "", fields))
     return tuple(found)
+
+
+def of_adopted(
+    fleet: Fleet, pool: Pool, member: Member, version: str = ""
+) -> tuple[FieldDrift, ...]:
+    """Return the fields in which an adopted VM differs, and the parts that it lacks. ``version`` is what ``latest`` stands for.
+
+    Another tool may have left out whole parts of the template, or have taken the image from another kind of source.
+    """
+    others = (one for one in _model(pool, member, {}, {}) if not one.path.startswith(_IMAGE))
+    image, lacking = _other_image(pool.template, member, version), _lacking(pool.template, member)
+    return _fields(fleet, pool, member, (*image, *others, *lacking))
+
+
+def _other_image(template: Template, member: Member, version: str) -> Iterator[FieldDrift]:
+    """A VM that was created from ``latest`` has the version that it got."""
+    shown, exact = Template(member.instance.document or {}, ""), member.instance.image_version or ""
+    wanted = image_of(template, version if exact else "")
+    spellings = image_of(shown), image_of(shown, exact)
+    is_latest = is_floating(template) and wanted == image_of(template)
+    found = spellings[0] if is_latest else spellings[1]
+    if found and wanted.keys().isdisjoint(found):
+        yield FieldDrift(_IMAGE, *(":".join(map(str, one.values())) for one in (wanted, found)))
+    else:
+        yield from _compare(_IMAGE, wanted, found)
+
+
+def _lacking(template: Template, member: Member) -> Iterator[FieldDrift]:
+    instance = member.instance
+    wanted, found = (
+        mappings_in(mapping_in(document or {}, "storageProfile"), "dataDisks")
+        for document in (template.document, instance.document)
+    )
+    if wanted and not found and instance.document is not None:
+        yield FieldDrift("storageProfile.dataDisks", f"{len(wanted)} entries", "0 entries")
+    installed = {extension.name.lower() for extension in instance.extensions or ()}
+    for name, _ in extensions_in(template) if instance.extensions is not None else ():
+        if name.lower() not in installed:
+            yield FieldDrift(f"extensions[{name}]", "installed", "not installed")
+
+
+def _fields(
+    fleet: Fleet, pool: Pool, member: Member, fields: tuple[FieldDrift, ...]
+) -> tuple[FieldDrift, ...]:
+    """Add the size and the identities to the differences in the document of a VM."""
+    if fields and fleet.identity and fleet.identity.keeps_disks:
+        fields = tuple(
+            one for one in fields if not is_of_attachment(one.path, one.wanted, one.found)
+        )
+    size = member.instance.size.lower()
+    if not any(choice.name.lower() == size for choice in pool.sizes):
+        fields = (_other_size(pool, member), *fields)
+    if pool.template.identity_ids:
+        fields = (*fields, *_missing_identities(pool, member))
+    return fields
 
 
 def _other_size(pool: Pool, member: Member) -> FieldDrift:
@@ -113,9 +166,7 @@ def _model(
         return compared[key]
     # Rollouts create VMs with the exact version of the image in place of ``latest``.
     exact = image_of(pool.template, member.instance.image_version)
-    same = {
-        (f"storageProfile.imageReference.{name}", _plain(value)) for name, value in exact.items()
-    }
+    same = {(f"{_IMAGE}.{name}", _plain(value)) for name, value in exact.items()}
     return tuple(one for one in compared[key] if (one.path, _plain(one.found)) not in same)
 
 

@@ -168,6 +168,11 @@ class FieldDrift:
     wanted: str
     found: str
 
+    @property
+    def text(self) -> str:
+        """The field, its value on the VM and that in the template: ``licenseType: None -> RHEL_BYOS``."""
+        return f"{self.path}: {self.found} -> {self.wanted}"
+
 
 @dataclass(frozen=True, slots=True)
 class MemberDrift:

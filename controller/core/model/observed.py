@@ -85,6 +85,10 @@ class Member:
         has_no_origin = self.fingerprint is None and SERIAL not in found
         return self.owned and (ADOPTED in found or has_no_origin)
 
+    def is_exempt(self, fleet: Fleet) -> bool:
+        """Whether rollouts, repair and rebalancing leave the VM alone because it is adopted."""
+        return self.adopted and not fleet.replaces_adopted
+
 
 # Twice as fast as ``object.__setattr__``.
 _set_name, _set_is_normal = vars(Member)["name"].__set__, vars(Member)["is_normal"].__set__

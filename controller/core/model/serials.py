@@ -13,6 +13,7 @@ numbers stay open until no earlier request can arrive any more, even if all thei
 from __future__ import annotations
 
 import re
+import zlib
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import lru_cache
@@ -26,13 +27,14 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
     from datetime import datetime
 
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.observed import Member, Memory, Observed
     from controller.spec.values import Fleet
 
 LATE_REQUEST = timedelta(minutes=10)
 """How long after it was sent a request may still arrive: ten times the longest request timeout."""
 
 _RANGE = re.compile(r"(\d{1,9})(?:-(\d{1,9}))?")
+_FIRST_OF_ADOPTED, _ADOPTED_NUMBERS = 50_000_000, 50_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +91,16 @@ def serial_of(name: str) -> int | None:
     """Return the serial number in a VM name, or None if the name has another format."""
     _, hyphen, digits = name.rpartition("-")
     return int(digits) if hyphen and 6 <= len(digits) <= 9 and digits.isdecimal() else None
+
+
+def number_of(member: Member) -> int:
+    """Return the number by which ``evenkeel-disruptions`` names a VM.
+
+    An adopted VM has no serial number. It gets one from its name, in a range that no fleet reaches.
+    """
+    if member.adopted:
+        return _FIRST_OF_ADOPTED + zlib.crc32(member.name.lower().encode()) % _ADOPTED_NUMBERS
+    return serial_of(member.name) or 0
 
 
 def read_open_serials(fleet: Fleet, observed: Observed) -> OpenSerials:

@@ -52,11 +52,14 @@ def protection(
 
 def _data_disks(context: PlanningContext, member: Member) -> Blocked | None:
     """The disks of the VM count, not those of the spec: it may have an earlier template, or a disk that a person attached."""
-    disks = (
-        None
-        if context.fleet.update.discards_data_disks
-        else data_disks_deleted_with(member.instance)
-    )
+    if context.fleet.update.discards_data_disks:
+        return None
+    disks = data_disks_deleted_with(member.instance)
+    if disks is None and member.adopted:
+        # No template says which disks it should have.
+        return Blocked(
+            Prevented.DATA_DISKS, "it is adopted, and its disks are unknown", member.name
+        )
     if not disks:
         return None
     words = (

@@ -137,6 +137,10 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
     progress = steps.after_edit_of_steps(context, pool, progress)
+    if _has_nothing_to_try(context, pool, progress):
+        pause = None if progress.has_failed else progress.pause
+        passed = len(context.fleet.update.steps) + 1
+        return replace(steps.done(progress), pause=pause, step=passed, oldest=0, serving_since=None)
     if progress.pause:
         return replace(progress, serving_since=None)
     progress = failures.after_failures(context, pool, progress)
@@ -145,6 +149,15 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     if steps.is_held(context, pool, progress):
         return replace(progress, serving_since=None)
     return steps.after_steps(context, pool, progress)
+
+
+def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a rollout would wait for ever for its first VM, because the pool is full of adopted VMs that stay."""
+    if progress.state is not State.ROLLING or (progress.has_failed and progress.has_earlier):
+        return False
+    is_full = len(members.active(context, pool)) >= pool.count
+    stays = members.are_all_adopted(context, pool) and not members.outdated(context, pool, progress)
+    return is_full and stays
 
 
 def _with_image_version(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -6,11 +6,14 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.protection import adopted_commands
 from controller.core.rollout import advance, edits, failures, steps
 from controller.core.rollout.progress import Pause, Progress, State
 from controller.core.rollout.wave_turn import is_waiting
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from controller.core.context.planning_context import PlanningContext
     from controller.spec.values import Pool
 
@@ -76,12 +79,18 @@ def refusal(context: PlanningContext, command: Command, pool_name: str | None = 
     }
     if not progress:
         return f"the fleet has no pool {pool_name}" if pool_name else "the fleet has no rollouts"
+    chosen = pools_for(context, command, pool_name)
+    if why := adopted_commands.rollout_refusal(context, command, chosen):
+        return why
     if command is Command.PROMOTE:
         has_step = any(steps.present_step(context.fleet, one) for one in progress.values())
         return "" if has_step else "no rollout is waiting in a step"
-    if command is not Command.UNDO:
-        return ""
-    undone = pools_for(context, command, pool_name)
+    return _undo_refusal(context, progress, chosen) if command is Command.UNDO else ""
+
+
+def _undo_refusal(
+    context: PlanningContext, progress: Mapping[str, Progress], undone: set[str]
+) -> str:
     if not undone:
         is_undone = any(one.state is State.ROLLED_BACK for one in progress.values())
         return "it is already rolled back" if is_undone else "there is no earlier template"
@@ -134,4 +143,5 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         is_new=good != progress.target,
         before=edits.older_below(context, pool, progress),
         edit=edits.next_edit(advance.advance(context)),
+        baseline=progress.baseline,
     )

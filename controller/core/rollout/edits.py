@@ -10,7 +10,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
-from controller.core.rollout import in_place, members, versions
+from controller.core.rollout import adopted, in_place, members, versions
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from providers.documents import mapping_in
 
@@ -33,7 +33,20 @@ def after_edits(context: PlanningContext) -> Mapping[str, Progress]:
     if not context.fleet.update.rolling:
         return {}
     known = read_progress(context.observed)
-    return {pool.name: _after_edit(context, pool, known) for pool in context.fleet.pools}
+    return {
+        pool.name: _for_adopted(context, pool, _after_edit(context, pool, known), next_edit(known))
+        for pool in context.fleet.pools
+    }
+
+
+def _for_adopted(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:
+    """Start a rollout without an edit for adopted VMs that differ. After one that is done, they follow like other VMs."""
+    if not progress.baseline or progress.state not in {State.IDLE, State.DONE}:
+        return progress
+    is_proven = progress.state is State.DONE and members.updated(context, pool, progress)
+    if is_proven or not any(vm.adopted for vm in members.outdated(context, pool, progress)):
+        return progress
+    return replace(_started(context, pool, progress, edit), is_new=True, image=progress.image)
 
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
@@ -41,7 +54,9 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     before = known.get(key) or _of_former_name(context, pool, known)
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
+        idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
+    before = adopted.with_baseline(context, pool, before)
     if versions.has_digest(version, before.target):
         return before
     started = _started(context, pool, before, next_edit(known))
@@ -106,7 +121,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
     is_restarting = (
         before.state is not State.ROLLED_BACK
         and not before.is_followed
-        and any((serial_of(one.name) or 0) < before.oldest and not one.adopted for one in present)
+        and any(_awaits_restart(one, before) for one in present)
     )
     return Progress(
         key=key_of_pool(pool.name),
@@ -125,7 +140,14 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         is_new=not is_proven,
         before=older_below(context, pool, before),
         edit=edit,
+        baseline=before.baseline,
     )
+
+
+def _awaits_restart(member: Member, progress: Progress) -> bool:
+    if member.adopted:
+        return bool(progress.baseline) and progress.state is State.ROLLING
+    return (serial_of(member.name) or 0) < progress.oldest
 
 
 def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
@@ -144,6 +166,9 @@ def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int
 def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, str]:
     """Return the digest of the template and sizes to return to if the next rollout fails, and the version of its image."""
     target, good = (progress.target, progress.image), (progress.good, progress.good_image)
+    if progress.baseline and members.are_all_adopted(context, pool):
+        # An imported template only describes VMs. None was created from it, and it may lack what a new one needs.
+        return "", ""
     if progress.state is State.DONE:
         return target
     serving = _serving_by_version(context, pool, progress)

@@ -222,7 +222,7 @@ def _stopped(context: PlanningContext, progress: Progress) -> Progress:
     """Return the progress of a rollout whose template has failed."""
     if progress.state is State.ROLLED_BACK:
         return replace(progress, pause=Pause.ROLLBACK_FAILED)
-    is_restart = progress.good == progress.target and not progress.is_followed
+    is_restart = progress.good in {"", progress.target} and not progress.is_followed
     if context.fleet.update.on_failure is OnFailure.PAUSE or is_restart:
         return replace(progress, pause=Pause.FAILED, serving_since=None)
     obstacle = rollback_obstacle(context, progress)

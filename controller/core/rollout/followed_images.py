@@ -161,6 +161,7 @@ def _ended(context: PlanningContext, progress: Progress) -> Progress:
         good_image=progress.good_image,
         before=progress.before,
         edit=progress.edit,
+        baseline=progress.baseline,
     )
 
 
@@ -208,6 +209,7 @@ def _started(
         is_followed=True,
         before=edits.older_below(context, pool, progress),
         edit=edit,
+        baseline=progress.baseline,
     )
 
 

@@ -45,7 +45,7 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
     is_restarted = (serial_of(member.name) or 0) < progress.oldest
     if wanted is None or is_restarted or context.fleet.update.replace is ReplacePolicy.ALWAYS:
         return Action.REPLACE
-    if created_from(wanted.template, member.fingerprint):
+    if member.adopted or created_from(wanted.template, member.fingerprint):
         return Action.REPLACE
     key = (action_for, id(wanted.template), pool.name, member.fingerprint, member.instance.size)
     is_possible = context.cached(key, lambda facts: _is_possible(facts, wanted, member))

@@ -9,7 +9,7 @@ from controller.core.disruption import disruption_records
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import created_from
-from controller.core.rollout import versions
+from controller.core.rollout import adopted, versions
 from controller.core.rollout.progress import State
 from providers.moved import forward
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) -> bool:
     """Whether a VM has another template or size, or a serial number below ``oldest``.
 
-    The template of an adopted VM, and one from a newer version of Evenkeel, are unknown and count as current.
+    A template from a newer version of Evenkeel is unknown and counts as current. ``adopted`` judges adopted VMs.
     """
     is_old = oldest > 0 and (serial_of(member.name) or 0) < oldest
     if member.adopted or member.fingerprint is None or is_old:
@@ -84,6 +84,12 @@ def active(context: PlanningContext, pool: Pool) -> Sequence[Member]:
     )
 
 
+def are_all_adopted(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a pool has VMs, and none of them was created from a template."""
+    present = active(context, pool)
+    return bool(present) and all(member.adopted for member in present)
+
+
 def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that the rollout, or the rollback, changes."""
 
@@ -102,7 +108,8 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
             and (is_outdated(wanted, member, progress.oldest) or _has_other_image(member, progress))
         )
         return [
-            member for member in differing if not _is_only_reported(facts, pool, progress, member)
+            *adopted.judge(facts.fleet, pool, progress, members).outdated,
+            *(vm for vm in differing if not _is_only_reported(facts, pool, progress, vm)),
         ]
 
     return context.cached((outdated, *identity(pool, progress)), find)
@@ -187,7 +194,8 @@ def may_have_broken_template(member: Member, now: datetime) -> bool:
 
 def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
     """Return what decides which VMs are outdated, as a key for cached results."""
-    return pool.name, progress.oldest, progress.state, progress.good, progress.changes_image
+    images = progress.image, progress.good_image, progress.changes_image
+    return pool.name, progress.oldest, progress.state, progress.good, progress.baseline, *images
 
 
 if not TYPE_CHECKING:  # a type checker would accept any name

@@ -37,6 +37,7 @@ _FIELDS = {
     "f": r"\d{1,8}",
     "o": r"\d{1,8}",
     "h": "[0-9a-f]{3}",
+    "a": "[0-9a-f]{6}",
     "b": r"\d{1,8}",
     "e": r"\d{1,8}",
     "x": r"\d{1,6}(?:,\d{1,8})*",
@@ -84,7 +85,7 @@ class Progress:
         state: The state.
         step: The present step, from 0. After the steps of the spec comes one for all remaining VMs.
         pause: Why it is paused; None if it is not.
-        good: Identifies the last template and sizes that were proven before ``target``.
+        good: Identifies the last template and sizes that were proven before ``target``; empty if there are none.
         serving_since: Since when the VMs of the step have served.
         first: The first serial number that was given out after the rollout, or the rollback, began.
         oldest: VMs with a lower serial number are outdated, whatever their template is.
@@ -98,6 +99,7 @@ class Progress:
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
+        baseline: Identifies the template that adopted VMs are taken to have; empty if none takes part.
         waits: Why it may not begin before other fleets are done. This is not stored.
     """
 
@@ -121,6 +123,7 @@ class Progress:
     steps: str = ""
     is_followed: bool = False
     waits: Blocked | None = None
+    baseline: str = ""
 
     @property
     def text(self) -> str:
@@ -135,6 +138,7 @@ class Progress:
             "b": self.before,
             "e": self.edit,
             "h": self.steps,
+            "a": self.baseline,
             "x": ",".join(map(str, failures)),
             "v": self.image,
             "w": self.good_image,
@@ -212,6 +216,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         is_new="n" in more,
         is_undone="u" in more,
         is_followed="i" in more,
+        baseline=more.get("a", ""),
     )
 
 

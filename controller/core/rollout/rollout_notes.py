@@ -14,6 +14,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.protection import suspension
 from controller.core.rollout import (
+    adopted,
     advance,
     failures,
     followed_images,
@@ -151,7 +152,7 @@ def _without_rollback(context: PlanningContext, pool: Pool, progress: Progress) 
     if (
         progress.state is not State.ROLLING
         or progress.has_failed
-        or progress.good == progress.target
+        or progress.good in {"", progress.target}
     ):
         return
     obstacle, where = (
@@ -228,7 +229,10 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         state="Paused" if progress.pause and not is_rollback else shown,
         step=min(progress.step + 1, count),
         steps=count,
-        updated=sum(
+        updated=len(
+            adopted.judge(context.fleet, pool, progress, members.active(context, pool)).current
+        )
+        + sum(
             classify(one.instance, context.now) is not Phase.CREATING
             for one in members.updated(context, pool, progress)
         ),

@@ -59,5 +59,5 @@ def _leaves_zones(context: PlanningContext) -> bool:
     zones = context.fleet.placement.zones
     if context.fleet.rebalance is None or not zones:
         return False
-    members = (one for one in context.by_phase.active if not one.adopted)
+    members = (one for one in context.by_phase.active if not one.is_exempt(context.fleet))
     return any(one.instance.zone and one.instance.zone not in zones for one in members)

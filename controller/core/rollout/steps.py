@@ -179,6 +179,11 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     old = len(members.outdated(context, pool, progress))
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
         return progress
+    return done(progress)
+
+
+def done(progress: Progress) -> Progress:
+    """Return the progress of a rollout that has ended."""
     return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False, steps="")
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import disruption_notes
+from controller.core.disruption.remaining import is_replaced
 from controller.core.lifecycle import extensions
 from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify, is_being_stopped
 from controller.core.model.fleet_intent import desired_vms
@@ -17,7 +18,14 @@ from controller.core.model.steps import Create, Tag
 from controller.core.model.topology import ZONE
 from controller.core.placement import network_preflight, spot_mix
 from controller.core.protection import creation_stop, limits, suspension
-from controller.core.rollout import advance, failures, members, rollout_notes, several_changes
+from controller.core.rollout import (
+    adopted,
+    advance,
+    failures,
+    members,
+    rollout_notes,
+    several_changes,
+)
 from controller.core.rollout.progress import State
 from controller.core.stateful import scaling
 from controller.core.status import spec_name_notes
@@ -69,6 +77,7 @@ def compute_notes(
         *_extensions(context),
         *_spot_mix(context, draft),
         *_drift(context, draft),
+        *adopted.notes(context, {one.instance for one in draft.disruptions if is_replaced(one)}),
         *_tags(context, draft),
         *orphan_deletion.notes(context),
         *_selected_sizes(context, draft),
@@ -295,7 +304,7 @@ def _failing(context: PlanningContext, pool: Pool, progress: Progress) -> list[M
 def _state(context: PlanningContext, member: Member) -> str:
     """The phase of a VM, or a more precise state that has a note of its own."""
     phase = classify(member.instance, context.now)
-    if phase is Phase.UNHEALTHY and context.fleet.repair and not member.adopted:
+    if phase is Phase.UNHEALTHY and context.fleet.repair and not member.is_exempt(context.fleet):
         return _POSTPONED
     if phase is Phase.STOPPED and is_being_stopped(member.instance):
         return _BEING_STOPPED

@@ -137,7 +137,7 @@ def _by_hand(fleet: Fleet, member: Member, phase: Phase) -> str:
     option = " --delete-data-disks" if data_disks_deleted_with(member.instance) else ""
     loss = ", which deletes its data disks" if option else ""
     replace = f"replace it with `evenkeel replace {target}{option}`{loss}"
-    can_repair = fleet.repair is None and not member.adopted
+    can_repair = fleet.repair is None and not member.is_exempt(fleet)
     automatic = ". With `spec.repair`, Evenkeel repairs such VMs" if can_repair else ""
     if phase is Phase.RUNNING:
         return f"check the VM and what reports on it: Evenkeel repairs no VM whose availability is unknown. If the VM is broken, {replace}"

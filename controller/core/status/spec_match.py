@@ -411,7 +411,7 @@ def _outside(fleet: Fleet, observed: Observed) -> Iterator[Mismatch]:
     ):
         zone = member.instance.zone
         is_active = classify(member.instance, observed.observed_at) not in LEAVING
-        if zone and is_active and not member.adopted:
+        if zone and is_active and not member.is_exempt(fleet):
             found.setdefault(zone, []).append(member.name)
     for zone, names in sorted(found.items()):
         verb = "is" if len(names) == 1 else "are"

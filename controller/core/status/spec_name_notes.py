@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete
+from controller.core.protection import adopted_commands
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +23,7 @@ _FEWER = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """One note for each name that has no effect. None while the scale set does not exist."""
     fleet = context.fleet
+    yield from adopted_commands.operation_notes(context)
     if not context.observed.exists or not (fleet.adopt or fleet.holds or fleet.scale_in.remove):
         return
     present = {member.name.lower() for member in context.observed.members}

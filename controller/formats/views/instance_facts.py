@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.disruption_records import out_of_service
-from controller.core.lifecycle import extensions
+from controller.core.lifecycle import drift, extensions
 from controller.core.model.availability import LEAVING, Phase, classify, depends_on_unknown_power
 from controller.core.model.disruptions import Stage
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Reason
+from controller.core.rollout import adopted
 from controller.core.rollout.members import is_updated
 from controller.core.rollout.progress import key_of_pool, read_progress
 from controller.core.rollout.versions import has_digest, version_of
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.availability import Availability
-    from controller.core.model.disruptions import Disruption
+    from controller.core.model.disruptions import Disruption, FieldDrift
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
     from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -181,6 +182,16 @@ def totals_of(observed_fleet: ObservedFleet) -> InstanceTotals:
     )
 
 
+def drift_of(observed_fleet: ObservedFleet, plan: Plan, name: str) -> tuple[FieldDrift, ...]:
+    """Return the fields in which a VM differs from its template; for an adopted one, all that a rollout would look at."""
+    fleet, observed = observed_fleet.fleet, observed_fleet.observed
+    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    for member in observed.owned:
+        if member.name.lower() == name.lower() and member.adopted and member.name in pools:
+            return drift.of_adopted(fleet, pools[member.name], member)
+    return next((one.fields for one in plan.drift if one.instance.lower() == name.lower()), ())
+
+
 def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
     """Say that a VM is being replaced, or that a later pass replaces or deletes it, and what that waits for; otherwise empty."""
     if facts is None:
@@ -246,8 +257,11 @@ def _facts(
 
 def _is_updated(observed_fleet: ObservedFleet, pool: Pool, member: Member) -> bool:
     """Whether a VM is up to date. After ``rollout restart``, only VMs that were created since are."""
-    oldest = 0
-    if observed_fleet.fleet.update.rolling:
-        entry = read_progress(observed_fleet.observed).get(key_of_pool(pool.name))
-        oldest = entry.oldest if entry and has_digest(version_of(pool), entry.target) else 0
-    return is_updated(pool, member, oldest)
+    fleet = observed_fleet.fleet
+    entries = read_progress(observed_fleet.observed) if fleet.update.rolling else {}
+    entry = entries.get(key_of_pool(pool.name)) if entries else None
+    if entry is None or not has_digest(version_of(pool), entry.target):
+        return is_updated(pool, member)
+    if member.adopted and fleet.replaces_adopted:
+        return bool(adopted.judge(fleet, pool, entry, [member]).current)
+    return is_updated(pool, member, entry.oldest)

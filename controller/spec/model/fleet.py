@@ -126,6 +126,8 @@ class Spec(SpecModel):
     """Instances that must not be deleted."""
     adopt: ListOf[InstanceName] = ()
     """Existing VMs of the scale set that become part of the fleet."""
+    adoption_policy: Literal["Keep", "Replace"] = "Keep"
+    """`Keep`: rollouts, repair and rebalancing leave adopted VMs alone. `Replace`: they include them, so a rollout replaces those that differ from the template."""
     migrate_from: Annotated[str, *_OLD_SET] | None = None
     """ARM id of a Uniform scale set or an availability set. Its VMs are deallocated step by step while the fleet grows."""
     migration: Literal["Forward", "Paused", "Back"] | None = None

@@ -33,6 +33,7 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
         )
     yield from _placement_weights(placement)
     yield from _suspended_replacements(spec)
+    yield from _adoption_policy(spec)
     if spec.deletion_policy == "Retain" and "deletion_hold_minutes" in spec.model_fields_set:
         yield _no_effect(
             (*SPEC, "deletionHoldMinutes"),
@@ -77,12 +78,26 @@ def _size_weights(pool: PoolView, allocation: str | None) -> Iterator[Finding]:
         )
 
 
+def _replaces_outdated(spec: Spec) -> bool:
+    update = spec.update
+    return bool(update and (update.type == "RollingUpdate" or update.expire_after_days))
+
+
+def _adoption_policy(spec: Spec) -> Iterator[Finding]:
+    replaces = _replaces_outdated(spec) or spec.repair or spec.rebalance
+    if spec.adoption_policy == "Replace" and not replaces:
+        yield _no_effect(
+            (*SPEC, "adoptionPolicy"),
+            "`adoptionPolicy: Replace` has no effect without rollouts, `repair` or `rebalance`",
+            "add `update: {}` to replace the adopted VMs that differ from the template",
+            also=((*SPEC, "update"), (*SPEC, "repair"), (*SPEC, "rebalance")),
+        )
+
+
 def _suspended_replacements(spec: Spec) -> Iterator[Finding]:
     """Without the block that turns a process on, there is nothing to suspend."""
-    update = spec.update
-    replaces = update and (update.type == "RollingUpdate" or update.expire_after_days)
     fields = {
-        "drift": "" if replaces else "update",
+        "drift": "" if _replaces_outdated(spec) else "update",
         "repair": "" if spec.repair else "repair",
         "rebalance": "" if spec.rebalance else "rebalance",
         "maintenance": "" if spec.has_lifecycle else "update",

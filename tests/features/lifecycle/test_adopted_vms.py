@@ -1,0 +1,274 @@
+"""Adopted VMs in rollouts, repair and rebalancing: ``adoptionPolicy``."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from controller.core import guard
+from controller.core.later_steps import with_later_steps
+from controller.core.model.steps import Delete
+from controller.core.plan import observe_context
+from controller.core.rollout import control
+from controller.spec.compile import compile_specs
+from controller.spec.yaml.source import SourceFile
+from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
+from providers.simulated.world.scenario import BadTemplate
+from tests.harness.running_fleet import IMAGE, NEW, OLD, SIZES, RunningFleet, quick, template
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+NAMES = ["anna", "bert", "web-000900"]
+"""The last one looks like a VM that Evenkeel has created."""
+BROKEN = "9.0.0"
+GALLERY_IMAGE = "/subscriptions/0/resourceGroups/images/providers/Microsoft.Compute/galleries/g/images/web/versions/1.0.0"
+
+
+def image(version: str) -> dict[str, Any]:
+    return {"imageReference": {**IMAGE, "version": version}}
+
+
+def with_disk(option: str) -> dict[str, Any]:
+    disk = {"lun": 0, "createOption": "Empty", "diskSizeGB": 32, "deleteOption": option}
+    return {**image("0.9.0"), "dataDisks": [disk]}
+
+
+def adopted(
+    storage: Sequence[dict[str, Any]] = ({}, {}, {}), zones: str = "123", **spec: Any
+) -> RunningFleet:
+    """A fleet that has adopted three VMs, which are like its template except for these parts of their storage profiles."""
+    web = RunningFleet(replicas=0, **{"update": quick(), **spec})
+    document, ref = web.fleet.pools[0].template.document, web.fleet.ref
+    for name, zone, own in zip(NAMES, zones, storage, strict=True):
+        made = rendered(document, name)
+        made["storageProfile"] |= own
+        web.region.create(
+            ref, InstanceRequest(name, zone, None, SIZES[0], Priority.REGULAR, {}, made)
+        )
+        web.skip(5)
+        for row in made.get("extensions", ()):
+            web.by_hand(name, InstallExtension(row["name"], row["properties"]))
+    web.skip(2 * 24 * 60)
+    web.edit(replicas=3, adopt=NAMES)
+    web.run(3)
+    web.forget()
+    assert web.serving == set(NAMES)
+    return web
+
+
+def rendered(document: Any, name: str) -> Any:
+    text = json.dumps(document, default=dict)
+    return json.loads(text.replace("{name}", name).replace("{computerName}", name))
+
+
+def planned(web: RunningFleet) -> dict[str, str]:
+    """Return the VMs that a dry run shows as deleted, with the sentence for each."""
+    seen = web.preview()
+    plan = with_later_steps(web.fleet, seen.observed, seen.memory, seen.plan)
+    deletes = (step for step in (*plan.steps, *plan.later) if isinstance(step, Delete))
+    return {victim.instance: victim.why for step in deletes for victim in step.victims}
+
+
+def refusal(web: RunningFleet, command: str) -> str:
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    return control.refusal(context, control.Command(command))
+
+
+def test_only_vms_that_differ_are_replaced() -> None:
+    """Nothing happens without the policy; with it, the plan names each VM and field, and the rollout begins with one VM."""
+    web = adopted([image("0.9.0"), {}, {"imageReference": {"id": GALLERY_IMAGE}}])
+    web.run(30)
+    assert (web.requests, planned(web)) == ([], {})
+    web.edit(adoptionPolicy="Replace")
+    why = planned(web)
+    assert sorted(why) == ["anna", "web-000900"]
+    assert "imageReference.version: 0.9.0 -> 1.0.0" in why["anna"]
+    assert f"imageReference: {GALLERY_IMAGE} -> Canonical" in why["web-000900"]
+    web.until(lambda: web.sent("create"))
+    assert (web.rollout.state, web.rollout.step) == ("Rolling", 1)
+    assert "static or public addresses" in web.said
+    web.converge()
+    assert (sorted(web.names("delete")), len(web.sent("create"))) == (sorted(why), 2)
+    assert (web.images, web.rollout.state, web.rollout.updated) == ({OLD: 3}, "Done", 3)
+
+
+def test_latest_is_the_exact_version() -> None:
+    """A VM that was created from ``latest`` stays if it got the version that the template names."""
+    web = adopted([image("latest"), {}, {}], adoptionPolicy="Replace", template=template("latest"))
+    web.edit(web.vms["anna"].image_version)
+    assert "anna" not in planned(web)
+
+
+@pytest.mark.parametrize("is_same_edit", [True, False])
+def test_edit_that_no_vm_shows(*, is_same_edit: bool) -> None:
+    """An edit of the user data replaces adopted VMs, also one that was locked until after the next edit; none is changed in place."""
+    web = adopted()
+    web.lock("bert")
+    web.edit(adoptionPolicy="Replace")
+    web.run(0 if is_same_edit else 5)
+    web.edit(template=template(userData={"inline": "new"}))
+    assert planned(web)["anna"].startswith("it is adopted, and is older than an edit of userData")
+    web.settle("Done")
+    web.edit(sizes=[*SIZES, "Standard_D4s_v5"])
+    web.run(5)
+    assert set(NAMES) & web.vms.keys() == {"bert"}
+    web.region.remove_lock(web.fleet.ref.instance_id("bert"))
+    web.converge()
+    assert [web.kinds(name) for name in NAMES] == [["delete"]] * 3
+
+
+def test_baseline_is_stable() -> None:
+    """The stored digest of a template stays the same: with another one, an upgrade would replace all adopted VMs."""
+    assert ";a6a4cd2" in adopted(adoptionPolicy="Replace").tags["evenkeel-rollout"]
+
+
+def test_data_disks_and_holds_protect() -> None:
+    """A VM whose data disk would go with it stays until the spec discards such disks, and a held one stays after that."""
+    web = adopted([with_disk("Delete"), with_disk("Detach"), image("0.9.0")])
+    web.hold("web-000900")
+    web.edit(adoptionPolicy="Replace")
+    assert list(planned(web)) == ["bert"]
+    web.run(40)
+    assert (web.names("delete"), {"DataDisks", "Held"} <= web.waits) == (["bert"], True)
+    web.edit(update=quick(dataDisks="Discard"))
+    web.run(40)
+    assert web.names("delete") == ["bert", "anna"]
+
+
+def test_no_rollback_to_unused_template() -> None:
+    """If the first template that VMs are created from fails, the rollout pauses, and a later edit does not return to it either."""
+    web = adopted()
+    web.region.add(BadTemplate(image=BROKEN))
+    web.edit(BROKEN, adoptionPolicy="Replace")
+    web.settle("Paused")
+    assert (web.rollout.cause, web.serving) == ("Failed", set(NAMES))
+    assert refusal(web, "undo") == "there is no earlier template"
+    web.edit(NEW)
+    web.converge()
+    assert (web.images, "RolledBack" in web.states) == ({NEW: 3}, False)
+
+
+def test_rollback_keeps_adopted_vms() -> None:
+    """A rollback to a template that a VM has proven replaces no adopted VM, although they differ from it."""
+    web = adopted([image("0.9.0")] * 3)
+    web.edit(replicas=4)
+    web.run(15)
+    web.region.add(BadTemplate(image=BROKEN))
+    web.edit(BROKEN, adoptionPolicy="Replace")
+    web.settle("RolledBack")
+    web.run(30)
+    assert web.images == {"0.9.0": 3, OLD: 1}, web.transcript()
+
+
+@pytest.mark.parametrize("stage", ["create", "drain"])
+def test_policy_is_withdrawn_during_a_rollout(stage: str) -> None:
+    """Without the policy, the VM that was being replaced serves again, its successor is deleted, and the rollout ends."""
+    web = adopted([image("0.9.0")] * 3, drain={"timeoutMinutes": 5})
+    web.edit(adoptionPolicy="Replace")
+    web.until(lambda: web.sent(stage))
+    web.edit(adoptionPolicy=None)
+    web.run(40)
+    assert (web.serving, set(web.vms)) == (set(NAMES), set(NAMES)), web.transcript()
+    assert (web.rollout.state, web.disruption_records) == ("Done", {})
+
+
+@pytest.mark.parametrize("is_rollback", [True, False])
+def test_successor_displaces_no_stopped_vm(*, is_rollback: bool) -> None:
+    """When a replacement is given up, an adopted VM that a person has switched off is not what makes room."""
+    web = adopted([image("0.9.0")] * 3, update=quick(maxUnavailable=1))
+    web.edit(replicas=4)
+    web.run(15)
+    web.by_hand("bert", PowerOperation.DEALLOCATE)
+    web.edit(NEW, adoptionPolicy="Replace")
+    web.until(lambda: len(web.sent("create")) == 2)
+    web.skip(5)
+    if is_rollback:
+        web.command("undo")
+    else:
+        web.edit(adoptionPolicy=None)
+    web.run(40)
+    assert "bert" not in web.names("delete"), web.transcript()
+
+
+def test_restart() -> None:
+    """``rollout restart`` and ``undo`` are refused for adopted VMs; with the policy, a restart replaces also those that match."""
+    web = adopted()
+    web.edit(NEW)
+    web.run(5)
+    assert "adoptionPolicy: Replace" in refusal(web, "restart")
+    assert "no earlier template to return to" in refusal(web, "undo")
+    web.edit(OLD)
+    web.run(5)
+    web.edit(adoptionPolicy="Replace")
+    web.run(15)
+    assert web.requests == []
+    web.command("restart")
+    web.converge()
+    assert sorted(web.names("delete")) == NAMES
+
+
+def test_earlier_restart_is_not_for_adopted_vms() -> None:
+    """A restart replaces the other VMs and ends; the policy does not take it up later."""
+    web = adopted()
+    web.edit(replicas=4)
+    web.converge()
+    web.command("restart")
+    web.converge()
+    web.edit(adoptionPolicy="Replace")
+    web.run(20)
+    assert (len(web.sent("delete")), set(NAMES) < web.serving) == (1, True)
+
+
+def test_repair_by_single_passes() -> None:
+    """Processes that remember nothing wait for the grace period, start a stopped adopted VM, and replace an unhealthy one."""
+    web = adopted(update=None, repair={"graceMinutes": 10, "actions": ["Restart", "Replace"]})
+    web.missing = 1
+    web.by_hand("anna", PowerOperation.POWER_OFF)
+    web.run(30)
+    assert web.requests == []
+    web.edit(adoptionPolicy="Replace")
+    web.until(lambda: web.new_process() or "anna" in web.serving)
+    web.region.make_unhealthy("bert")
+    since = web.minute
+    web.until(lambda: web.new_process() or web.sent("delete"))
+    assert (web.kinds("anna"), web.kinds("bert")) == (["start"], ["restart", "delete"])
+    assert web.sent("restart")[0].minute >= since + 10
+
+
+def test_rebalancing() -> None:
+    """Adopted VMs in one zone are spread only with the policy."""
+    web = adopted(zones="111", rebalance={"cooldownMinutes": 5})
+    web.run(30)
+    assert web.requests == []
+    web.edit(adoptionPolicy="Replace")
+    web.until(lambda: web.zones == {"1": 1, "2": 1, "3": 1})
+    assert len(web.sent("delete")) == 2
+
+
+def test_guard_knows_the_policy() -> None:
+    """The guard stops the deletion of an adopted VM if the spec lacks the policy, or if the VM's data disk would go with it."""
+    web = adopted([with_disk("Delete"), {}, {}])
+    web.edit(adoptionPolicy="Replace", update=quick(dataDisks="Discard"))
+    web.until(lambda: web.sent("delete"))
+    seen, careful = web.last.observed, replace(web.fleet.update, discards_data_disks=False)
+    for fleet, words in (
+        (replace(web.fleet, replaces_adopted=False), "adoptionPolicy is Keep"),
+        (replace(web.fleet, update=careful), "data disks"),
+    ):
+        (violation,) = guard.check(fleet, seen, web.plan, seen.observed_at, web.last.memory)
+        assert words in violation
+
+
+def test_settings_without_effect_are_named() -> None:
+    """The policy without a block that acts gives a warning, and an operation for an adopted VM a note."""
+    web = adopted(update=None, adoptionPolicy="Replace")
+    (warning,) = compile_specs([SourceFile("web.yaml", web.text.encode())]).diagnostics
+    assert "`adoptionPolicy: Replace` has no effect" in warning.message
+    web.edit(operations=[{"id": "patch", "do": "Restart", "members": ["anna"]}])
+    web.run(1)
+    assert "operation patch leaves out anna" in web.said
