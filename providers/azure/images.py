@@ -151,7 +151,7 @@ async def image_versions(
     return [
         str(row["name"])
         for row in rows
-        if row.get("name") and _is_usable(row, region) and not _is_excluded_from_latest(row)
+        if row.get("name") and _is_usable(row, region) and not _is_excluded_from_latest(row, region)
         # A version that is still being replicated, or has failed, cannot be used.
         if mapping_in(row, "properties").get("provisioningState") not in {"Creating", "Failed"}
     ]
@@ -176,7 +176,9 @@ async def _exists(connection: Connection, region: str, image: Image, path: str) 
 async def _has_latest(connection: Connection, region: str, image: Image, path: str) -> bool:
     query, name = {"api-version": GALLERY_API}, f"the versions of {image.name}"
     rows = await read_list(connection, f"{path}/versions", query, _Page, region=region, name=name)
-    return any(_is_usable(row, region) and not _is_excluded_from_latest(row) for row in rows)
+    return any(
+        _is_usable(row, region) and not _is_excluded_from_latest(row, region) for row in rows
+    )
 
 
 async def _read(
@@ -208,16 +210,21 @@ def _path(ref: ScaleSetRef, image: Image) -> str | None:
 def _is_usable(version: Mapping[str, Any], region: str) -> bool:
     properties = mapping_in(version, "properties")
     targets = mappings_in(mapping_in(properties, "publishingProfile"), "targetRegions")
-    # Galleries show the display names of regions, such as "West Europe".
-    regions = {str(one.get("name")).replace(" ", "").lower() for one in targets}
     return (
         properties.get("provisioningState") != "Deleting"
         and mapping_in(properties, "imageDeprecationStatus").get("imageState") != "Deprecated"
-        and (not regions or region.replace(" ", "").lower() in regions)
+        and (not targets or any(_is_region(one, region) for one in targets))
     )
 
 
-def _is_excluded_from_latest(version: Mapping[str, Any]) -> bool:
+def _is_excluded_from_latest(version: Mapping[str, Any], region: str) -> bool:
+    """Whether its publisher has excluded a version everywhere, or in this region."""
     properties = mapping_in(version, "properties")
     profile = mapping_in(properties, "publishingProfile") or properties
-    return bool(profile.get("excludeFromLatest"))
+    here = (one for one in mappings_in(profile, "targetRegions") if _is_region(one, region))
+    return any(one.get("excludeFromLatest") for one in (profile, *here))
+
+
+def _is_region(target: Mapping[str, Any], region: str) -> bool:
+    # Galleries show the display names of regions, such as "West Europe".
+    return str(target.get("name")).replace(" ", "").lower() == region.replace(" ", "").lower()

@@ -179,3 +179,14 @@ def test_patch_request(system: str, key: str) -> None:
         "rebootSetting": "IfRequired",
         key: {"classificationsToInclude": ["Critical", "Security"]},
     }
+
+
+@pytest.mark.parametrize(("region", "versions"), [("West Europe", []), ("East US", ["2.0.0"])])
+def test_version_excluded_in_one_region(region: str, versions: list[str]) -> None:
+    """A version that is excluded from `latest` in a region is no candidate there, and only there."""
+    version = {"name": "2.0.0", **a_version("West Europe", "East US", excludeFromLatest=False)}
+    for target in version["properties"]["publishingProfile"]["targetRegions"]:
+        target["excludeFromLatest"] = target["name"] == region
+    provider = azure_setup(lambda _sent: Reply(200, {"value": [version]})).provider
+    assert run(provider.image_versions(REF, IMAGES["gallery"])) == versions
+    assert run(provider.image_exists(REF, IMAGES["gallery"])) is bool(versions)
