@@ -28,6 +28,16 @@ ANSWER_SECONDS = 5
 FIRST_ANSWER_SECONDS = 130
 """Azure switches Scheduled Events on with the first request, which can take two minutes."""
 ERRORS = (OSError, http.client.HTTPException, ValueError, KeyError, TypeError)
+PREVIEW_VERSION, STABLE_VERSION = "2024-07-09", "2020-07-01"
+"""The api-versions of Scheduled Events. Only the preview has early notices, and not every VM is offered it."""
+
+
+class RefusedError(OSError):
+    """An answer whose status is an error."""
+
+    def __init__(self, path: str, status: int, content: bytes) -> None:
+        super().__init__(f"{path} answered {status}: {content[:300]!r}")
+        self.status = status
 
 
 def request(url: str, body: object = None, timeout: float = ANSWER_SECONDS) -> Any:
@@ -46,7 +56,7 @@ def request(url: str, body: object = None, timeout: float = ANSWER_SECONDS) -> A
     finally:
         connection.close()
     if answer.status not in {200, 202}:
-        raise OSError(f"{parts.path} answered {answer.status}: {content[:300]!r}")
+        raise RefusedError(parts.path, answer.status, content)
     return json.loads(content)
 
 
@@ -63,6 +73,7 @@ class Metadata:
         self._name: str | None = None
         self._timeout = timeout
         self._long_wait = threading.Lock()
+        self._has_preview = True
 
     def notice(self) -> str | None:
         """Return the type of this VM's most urgent notice, or None. Azure also lists the events of other VMs."""
@@ -76,8 +87,19 @@ class Metadata:
         return next((one for one in TYPES if one in own), None)
 
     def _events(self) -> Any:
+        """No error of the preview may hide a Preempt, so the stable version is asked after each."""
+        if self._has_preview:
+            try:
+                return self._read_events(PREVIEW_VERSION)
+            except RefusedError as error:
+                if error.status in {400, 404}:
+                    self._has_preview = False
+                    say(f"no early notices: api-version {PREVIEW_VERSION} is not offered here")
+        return self._read_events(STABLE_VERSION)
+
+    def _read_events(self, version: str) -> Any:
         """One request at a time may take as long as a first one, so that only a few are ever open."""
-        url = f"{self._url}/scheduledevents?api-version=2020-07-01"
+        url = f"{self._url}/scheduledevents?api-version={version}"
         if not self._long_wait.acquire(blocking=False):
             return request(url, None, self._timeout)["Events"]
         try:

@@ -87,6 +87,7 @@ class MetadataService:
     name: str
     vm_id: str
     events: list[tuple[str, str]] = field(default_factory=list)
+    preview_status: int = 200
 
     def __call__(self, asked: Asked) -> tuple[int, Any]:
         is_valid = asked.headers["Metadata"] == "true" and "api-version" in asked.query
@@ -97,7 +98,14 @@ class MetadataService:
                 "encoding": "pkcs7",
                 "signature": attested(self.vm_id, asked.query["nonce"]),
             }
-        events = [{"EventType": kind, "Resources": [name]} for kind, name in self.events]
+        is_preview = asked.query["api-version"] >= "2024-07-09"
+        if is_preview and self.preview_status != 200:
+            return self.preview_status, None
+        events = [
+            {"EventType": kind, "Resources": [name]}
+            for kind, name in self.events
+            if is_preview or kind != "SpotRebalanceRecommendation"
+        ]
         return 200, {
             "/metadata/instance/compute": {"name": self.name},
             "/metadata/scheduledevents": {"DocumentIncarnation": 1, "Events": events},
