@@ -79,7 +79,11 @@ class PrometheusSource:
         return {datetime.fromtimestamp(at, UTC): float(value) for at, value in points}
 
     async def _data_time(self, query: str, evaluated_at: float) -> datetime:
-        times = promql.data_time_query(query)
+        names = {}
+        for selector, counting in promql.name_queries(query).items():
+            counts = await self._ask("query", query=counting, time=str(evaluated_at))
+            names[selector] = [str(row["metric"].get("__name__", "")) for row in counts]
+        times = promql.data_time_query(query, names)
         rows = await self._ask("query", query=times, time=str(evaluated_at)) if times else []
         if times and not rows and not promql.has_default(query):
             raise MetricError("no series that the query selects has current data")

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import TYPE_CHECKING
 
 from controller.engine.metric_sources.definition import PLACEHOLDER, fill
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator, Mapping, Sequence
 
 _STRING = r""""(?:[^"\\]|\\.)*+"|'(?:[^'\\]|\\.)*+'|`[^`]*+`"""
 _COMMENT = r"\#[^\n]*+"
@@ -48,17 +49,36 @@ def filled(query: str, values: Mapping[str, str]) -> str:
     return _TEXT.sub(replace, query)
 
 
-def data_time_query(query: str) -> str | None:
+def name_queries(query: str) -> dict[str, str]:
+    """Return a query for the names of the metrics of each selector that can select several, such as ``{job="a"}``."""
+    nameless = (selector for selector in _selectors(query) if selector.startswith("{"))
+    return {selector: f"count by (__name__) ({selector})" for selector in nameless}
+
+
+def data_time_query(query: str, names: Mapping[str, Sequence[str]] | None = None) -> str | None:
     """Return a query for the time of the data of another one; None if that selects no current series.
 
     Prometheus dates a result by the time of the query, even if nothing was scraped for minutes. Each selector is as new
-    as its newest series, and the query as old as its oldest selector.
+    as its newest series, and the query as old as its oldest selector. ``names`` are the results of ``name_queries``.
     """
-    parts = [
-        f'label_replace(max(timestamp({selector})), "selector", "{number}", "", "")'
-        for number, selector in enumerate(dict.fromkeys(_selectors(query)))
-    ]
-    return f"min({' or '.join(parts)})" if parts else None
+    selectors = dict.fromkeys(_selectors(query))
+    times = [_newest(selector, (names or {}).get(selector, ())) for selector in selectors]
+    return f"min({_union(times)})" if times else None
+
+
+def _newest(selector: str, names: Sequence[str]) -> str:
+    """``timestamp`` drops the name, so that series of several metrics would collide. After ``label_replace`` it loses the time."""
+    if len(names) <= 1:
+        return f"max(timestamp({selector}))"
+    named = (f"{{__name__={json.dumps(name, ensure_ascii=False)},{selector[1:]}" for name in names)
+    return f"max({_union([_newest(one, ()) for one in named])})"
+
+
+def _union(queries: Sequence[str]) -> str:
+    return " or ".join(
+        f'label_replace({one}, "selector", "{number}", "", "")'
+        for number, one in enumerate(queries)
+    )
 
 
 def has_default(query: str) -> bool:

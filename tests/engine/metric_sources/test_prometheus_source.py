@@ -49,6 +49,8 @@ def prepare(directory: Path, now: datetime) -> None:
         f"load{{set={json.dumps(ODD)}}}": (7, timedelta(seconds=10)),
         f"load{{set={json.dumps(ODD.replace('.', 'x'))}}}": (100, timedelta(seconds=10)),
         "stale": (3, timedelta(minutes=4)),
+        "stale_too": (4, timedelta(minutes=4)),
+        "recent": (5, timedelta(seconds=10)),
         "gone": (3, timedelta(minutes=8)),
     }
     lines = [
@@ -74,6 +76,8 @@ def test_real_prometheus(tmp_path: Path) -> None:
             'sum(cpu{fleet="{fleet}"}) # of {set}': Reading(fresh, 100),
             'sum(load{set="{set}"})': Reading(fresh, 7),
             "sum(load{set=~'{set}'})": Reading(fresh, 7),
+            'sum({__name__=~"stale|stale_too"})': Reading(stale, 7),
+            'sum({__name__=~"stale|recent"})': Reading(fresh, 8),
             "sum by (job) (stale) * 2": Reading(stale, 6),
             "sum(cpu) + on () group_left sum(stale)": Reading(stale, 103),
             "scalar(sum(cpu offset 1s)) + scalar(stale)": Reading(stale, 103),
