@@ -49,7 +49,7 @@ param oidcIssuer string = ''
 @description('Service account, as in the subject of its tokens.')
 param serviceAccount string = 'system:serviceaccount:evenkeel:evenkeel'
 
-@description('GitHub repository whose pull requests show plans, such as contoso/fleets. Empty: no identity for pull requests.')
+@description('GitHub repository whose pull requests show plans, as in the subject of its tokens: repo:OWNER@ID/REPO@ID, or OWNER/REPO for an older one. The prefix repo: is optional. Empty: no identity for pull requests.')
 param pullRequestRepository string = ''
 
 @description('Storage account for leases, which several processes need. Empty: none is created.')
@@ -78,7 +78,7 @@ module pullRequestIdentity 'identity.bicep' = if (!empty(pullRequestRepository))
     name: '${identityName}-pull-requests'
     federationName: 'github'
     issuer: 'https://token.actions.githubusercontent.com'
-    subject: 'repo:${pullRequestRepository}:pull_request'
+    subject: 'repo:${replace(pullRequestRepository, 'repo:', '')}:pull_request'
   }
 }
 
