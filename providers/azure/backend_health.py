@@ -41,6 +41,8 @@ _MAX_PAUSE_SECONDS = 5
 _USABLE_SECONDS = 180
 """A result that may have been ready for longer says too little about the present."""
 _GIVE_UP_SECONDS = 900
+_UP_WITHOUT_PROBE = frozenset({"up_probe_alldownisup", "up_admin"})
+"""Reasons for which an address is Up whatever its probe says."""
 
 
 @dataclass(slots=True)
@@ -182,9 +184,14 @@ def _of_rule(document: Mapping[str, Any]) -> list[tuple[object, bool]]:
     if not document.keys() & {"up", "down", "loadBalancerBackendAddresses"}:
         raise Transient("TornAnswer", "Azure's answer about a rule's health has no addresses")
     return [
-        (one.get("networkInterfaceIPConfigurationId"), str(one.get("state")).lower() == "up")
+        (one.get("networkInterfaceIPConfigurationId"), _passes_probe(one))
         for one in mappings_in(document, "loadBalancerBackendAddresses")
     ]
+
+
+def _passes_probe(address: Mapping[str, Any]) -> bool:
+    is_up = str(address.get("state")).lower() == "up"
+    return is_up and str(address.get("reason")).lower() not in _UP_WITHOUT_PROBE
 
 
 def _of_gateway(document: Mapping[str, Any], pool: str) -> list[list[tuple[object, bool]]]:

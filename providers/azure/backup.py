@@ -1,4 +1,4 @@
-"""Protected VMs in Recovery Services vaults. Shapes: Recovery Services Backup REST API 2025-02-01.
+"""Protected VMs in Recovery Services vaults. Shapes: Recovery Services Backup REST API 2024-04-01.
 
 Azure accepts a change at once. If it fails later, its operation says why, so this process keeps the URLs of operations. For other
 processes, the jobs of the vault say it.
@@ -17,13 +17,13 @@ from providers.documents import mapping_in, mappings_in
 from providers.errors import CallError, Forbidden, ProviderError, Throttled, Transient
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from providers.azure.http.pipeline import Connection
     from providers.base import ScaleSetRef
     from providers.companions import StopProtection
 
-_QUERY = {"api-version": "2025-02-01"}
+_QUERY = {"api-version": "2024-04-01"}
 _ONLY_VMS = {**_QUERY, "$filter": "backupManagementType eq 'AzureIaasVM' and itemType eq 'VM'"}
 _VM = "Microsoft.Compute/virtualMachines"
 _JOBS = ("ConfigureBackup", "DisableBackup")
@@ -38,12 +38,15 @@ class Backups:
 
     def __init__(self) -> None:
         self._operations: dict[str, str] = {}
+        self._disk_choices: dict[str, dict[str, Mapping[str, Any]]] = {}
+        """By vault and VM: the ``extendedProperties`` that were last read, such as the disks that a person has excluded."""
 
     async def read(self, connection: Connection, ref: ScaleSetRef, vault: str) -> Vault:
         """Read the items of a vault, whether it is immutable, and which changes have failed."""
         path = f"{checked(VAULTS, vault)}/backupProtectedItems"
         rows = await whole_list(connection, path, _ONLY_VMS, ref.location)
         items = tuple(filter(None, (_item(mapping_in(row, "properties")) for row in rows)))
+        self._disk_choices[vault.lower()] = _disk_choices(rows)
         is_immutable = await _is_immutable(connection, ref, vault)
         prefix = _key(ref, vault, "")
         keys = [key for key in self._operations if key.startswith(prefix)]
@@ -59,10 +62,10 @@ class Backups:
         """Start to protect a VM, or to stop that. Neither deletes recovery points."""
         vm = f"iaasvmcontainerv2;{ref.resource_group};{checked_name(wanted.instance)}"
         containers = f"{checked(VAULTS, wanted.resource)}/backupFabrics/Azure/protectionContainers"
-        properties = {
-            "protectedItemType": _VM,
-            "sourceResourceId": ref.instance_id(wanted.instance),
-        }
+        source = ref.instance_id(wanted.instance)
+        properties: dict[str, object] = {"protectedItemType": _VM, "sourceResourceId": source}
+        if choice := self._disk_choices.get(wanted.resource.lower(), {}).get(source.lower()):
+            properties["extendedProperties"] = choice
         if isinstance(wanted, Protect):
             properties["policyId"] = checked(POLICIES, wanted.policy)
         else:
@@ -109,6 +112,15 @@ def _item(properties: Mapping[str, Any]) -> BackupItem | None:
         raise Transient("TornList", "an item of the vault has no protectionState")
     protection = _ENDED.get(state.lower(), Protection.ACTIVE)
     return BackupItem(str(vm), protection, str(properties.get("policyId") or "")) if vm else None
+
+
+def _disk_choices(rows: Iterable[Mapping[str, Any]]) -> dict[str, Mapping[str, Any]]:
+    found = {}
+    for properties in (mapping_in(row, "properties") for row in rows):
+        item, choice = _item(properties), mapping_in(properties, "extendedProperties")
+        if item and choice:
+            found[item.vm.lower()] = choice
+    return found
 
 
 async def _failed_jobs(connection: Connection, ref: ScaleSetRef, vault: str) -> dict[str, str]:

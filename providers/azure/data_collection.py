@@ -1,4 +1,4 @@
-"""Associations of VMs with data collection rules. Shapes: Monitor REST API 2024-03-11."""
+"""Associations of VMs with data collection rules. Shapes: Monitor REST API 2023-03-11."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from providers.base import ScaleSetRef
     from providers.companions import Dissociate
 
-_QUERY = {"api-version": "2024-03-11"}
+_QUERY = {"api-version": "2023-03-11"}
 _ASSOCIATIONS = "/providers/Microsoft.Insights/dataCollectionRuleAssociations/"
 _IMPLIED_ACTION = "datacollectionrules/associations/read"
 

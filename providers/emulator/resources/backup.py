@@ -1,4 +1,4 @@
-"""Protected VMs in Recovery Services vaults (Backup REST API 2025-02-01). Vaults and policies cannot be edited."""
+"""Protected VMs in Recovery Services vaults (Backup REST API 2024-04-01). Vaults and policies cannot be edited."""
 
 from __future__ import annotations
 

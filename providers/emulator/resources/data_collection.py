@@ -1,4 +1,4 @@
-"""Associations of VMs with data collection rules (Monitor REST API 2024-03-11). The rules themselves cannot be edited."""
+"""Associations of VMs with data collection rules (Monitor REST API 2023-03-11). The rules themselves cannot be edited."""
 
 from __future__ import annotations
 

@@ -221,3 +221,31 @@ def test_slow_health_is_fetched_later() -> None:
         run(setup.provider.backend_health(REF, GATEWAY_POOL, [instance]))
     assert run(setup.provider.backend_health(REF, GATEWAY_POOL, [instance])) == {VM}
     assert [one.method for one in setup.transport.sent].count("POST") == 1
+
+
+@pytest.mark.parametrize(
+    ("reason", "passes"),
+    [("Up_Probe_Success", True), ("Up_Probe_AllDownIsUp", False), ("Up_Admin", False)],
+)
+def test_up_without_a_passed_probe(reason: str, *, passes: bool) -> None:
+    """An address that is Up although its probe is ignored does not count as passing it."""
+    cloud = EmulatedCloud()
+    create_scale_set(cloud)
+    instance = create_instance(cloud, VM)
+    nic = next(one for one in instance.resources if "networkInterfaces" in one)
+    address = {"networkInterfaceIPConfigurationId": f"{nic}/ipConfigurations/a", "state": "Up"}
+    report = Reply(200, {"loadBalancerBackendAddresses": [{**address, "reason": reason}]})
+    emulated = cloud.transport.answer
+    cloud.transport.answer = lambda sent: report if sent.method == "POST" else emulated(sent)
+    assert run(cloud.provider.backend_health(REF, POOL, [instance])) == ({VM} if passes else set())
+
+
+def test_backup_keeps_excluded_disks() -> None:
+    """A change of a VM's backup sends back the disks that a person has excluded from it."""
+    choice = {"diskExclusionProperties": {"diskLunList": [1], "isInclusionList": False}}
+    item = {"sourceResourceId": REF.instance_id(VM), "protectionState": "Protected"}
+    rows = [{"properties": {**item, "extendedProperties": choice}}]
+    setup = azure_setup(lambda _: Reply(200, {"value": rows, "properties": {"a": 1}}))
+    run(setup.provider.vault(REF, VAULT))
+    run(setup.provider.change_companion(REF, Protect(VM, VAULT, f"{VAULT}/backupPolicies/new")))
+    assert setup.transport.sent[-1].body["properties"]["extendedProperties"] == choice
