@@ -58,6 +58,8 @@ from providers.traffic import TrafficChange
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from providers.patches import PatchResult
+
 __all__ = [
     "BalancerFacts",
     "Catalog",
@@ -223,6 +225,7 @@ class Instance:
         identity_ids: ARM ids of its user-assigned identities; None if they were not read.
         unique_id: Azure's ``vmId`` in lower case, by which eviction notices name it. Only Spot VMs need one.
         is_brief: Whether only its power and provisioning state are shown, not health, extension states, patches and maintenance.
+        last_patches: The result of the last installation of updates; None if there was none, or one is in progress.
     """
 
     name: str
@@ -248,6 +251,7 @@ class Instance:
     identity_ids: tuple[str, ...] | None = None
     unique_id: str | None = field(default=None, repr=False, compare=False)
     is_brief: bool = field(default=False, repr=False, compare=False)
+    last_patches: PatchResult | None = None
 
 
 @dataclass(frozen=True, slots=True)

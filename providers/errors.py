@@ -134,6 +134,16 @@ class ClockSkew(ProviderError):
     """This machine's clock differs from the cloud's. Its administrator has to correct it."""
 
 
+def need_etag(etag: object, name: str) -> str:
+    """Return an etag. Raises ``Transient`` if it is missing: the change could overwrite one by others, such as a new hold."""
+    if not isinstance(etag, str) or not etag:
+        raise Transient(
+            "NoEtag",
+            f"Azure's answer has no etag for {name}, so it is not changed; the next pass reads it again",
+        )
+    return etag
+
+
 def pool_without_probe(pool: str) -> Rejected:
     """The error for a backend pool in which Azure would ignore the admin state."""
     return Rejected(

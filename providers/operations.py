@@ -84,6 +84,22 @@ class LockChange(StrEnum):
     REMOVE = "unlock"
 
 
+@dataclass(frozen=True, slots=True)
+class Reimage:
+    """Give an instance a new OS disk, which is set up with ``custom_data`` in base64. An ephemeral one needs no data.
+
+    A request that ``needs_password`` gets it directly before it is sent.
+    """
+
+    custom_data: str = field(default="", repr=False)
+    password: str = field(default="", repr=False)
+    needs_password: bool = False
+    is_ephemeral: bool = False
+
+    def __str__(self) -> str:
+        return PowerOperation.REIMAGE.value
+
+
 Operation: TypeAlias = (
     TagChange
     | SingleDelete
@@ -91,6 +107,7 @@ Operation: TypeAlias = (
     | RemoveExtension
     | SetUserData
     | InstallPatches
+    | Reimage
     | PowerOperation
     | LockChange
 )

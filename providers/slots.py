@@ -89,13 +89,18 @@ class SlotResource:
 
 @dataclass(frozen=True, slots=True)
 class ResourceRequest:
-    """Create a disk or snapshot, or create or change a NIC. ``document`` is its ARM ``properties``."""
+    """Create a disk or snapshot, or create or change a NIC. ``document`` is its ARM ``properties``.
+
+    A NIC that exists keeps its other tags and settings, except the ``earlier`` ones: the digests of those that the last request had
+    (``providers.nic_settings``).
+    """
 
     id: str
     tags: Mapping[str, str]
     document: Mapping[str, Any]
     zone: str | None = None
     sku: str = ""
+    earlier: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

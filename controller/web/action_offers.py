@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 _FOR_VM: dict[str, tuple[str, ...]] = {
     Prevented.SWITCHED_OFF: ("start",),
     Prevented.NOT_SERVING: ("replace",),
+    Prevented.PATCHES_FAILED: ("replace",),
     Prevented.GRACE_PERIOD: ("replace",),
     Prevented.REPAIR_FAILED: ("replace",),
 }

@@ -15,7 +15,7 @@ from providers.azure.network import IMPLIED, NETWORK_API
 from providers.azure.views import decode
 from providers.base import balancer_of
 from providers.documents import mapping_in, mappings_in
-from providers.errors import NotFound, Rejected, Transient, pool_without_probe
+from providers.errors import NotFound, Rejected, Transient, need_etag, pool_without_probe
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -70,12 +70,7 @@ async def change_traffic(connection: Connection, region: str, change: TrafficCha
         return
     if any(map(_is_down, changed)) and not all(rule.get("probe") for rule in pool.rules):
         raise pool_without_probe(change.pool)
-    etag = pool.document.get("etag")
-    if not isinstance(etag, str) or not etag:
-        raise Transient(
-            "NoEtag",
-            f"Azure's answer has no etag for {change.pool}, so it is not changed; the next pass reads it again",
-        )
+    etag = need_etag(pool.document.get("etag"), change.pool)
     properties = {**mapping_in(pool.document, "properties"), _ADDRESSES: after}
     body = {"name": pool.document.get("name"), "properties": properties}
     try:

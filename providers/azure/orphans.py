@@ -18,6 +18,7 @@ from providers.azure.network import NETWORK_API
 from providers.azure.paging import read_pages
 from providers.azure.reading import COMPUTE_API, gather_limited
 from providers.azure.states import in_utc
+from providers.azure.tags import RESOURCES_API, change_tags
 from providers.azure.views import decode
 from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
 from providers.base import OrphanedResource, OrphanKind, SingleDelete
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from providers.azure.paging import Page
     from providers.base import OrphanQuery, ScaleSetRef, SweepOperation
 
-RESOURCES_API = "2021-04-01"
 DISKS_API = "2024-03-02"
 
 _KINDS = {
@@ -133,22 +133,13 @@ class OrphanedResources:
     async def sweep(self, resource_id: str, operation: SweepOperation) -> None:
         """Tag an orphaned resource, or start to delete it. Deleting one that does not exist succeeds."""
         if isinstance(operation, SingleDelete):
+            query = {"api-version": _version(resource_id)}
             try:
-                await self._change("DELETE", resource_id, _version(resource_id))
+                await self.connection.change("DELETE", resource_id, query, region=self.ref.location)
             except NotFound:
                 return
             return
-        changed = {name: value for name, value in operation.tags.items() if value is not None}
-        removed = [name for name, value in operation.tags.items() if value is None]
-        if changed:
-            await self._tag(resource_id, "Merge", changed)
-        if removed:
-            await self._tag(resource_id, "Delete", dict.fromkeys(removed, ""))
-
-    async def _tag(self, resource_id: str, operation: str, tags: dict[str, str]) -> None:
-        path = f"{resource_id}/providers/Microsoft.Resources/tags/default"
-        body: dict[str, object] = {"operation": operation, "properties": {"tags": tags}}
-        await self._change("PATCH", path, RESOURCES_API, body)
+        await change_tags(self.connection, self.ref.location, resource_id, operation.tags)
 
     def _pages(self) -> AsyncGenerator[Page[Row], None]:
         query = {"api-version": RESOURCES_API, "$filter": _FILTER}
@@ -189,13 +180,6 @@ class OrphanedResources:
 
     async def _get(self, path: str, query: dict[str, str]) -> Answer:
         return await self.connection.get(path, query, region=self.ref.location)
-
-    async def _change(
-        self, method: str, path: str, version: str, body: dict[str, object] | None = None
-    ) -> None:
-        await self.connection.change(
-            method, path, {"api-version": version}, region=self.ref.location, body=body
-        )
 
 
 def _confirmed(kind: OrphanKind, found: _Resource, owner: _Owner | None) -> OrphanedResource:

@@ -17,6 +17,7 @@ from providers.azure.http.pipeline import Connection
 from providers.azure.locks import change_lock
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
+from providers.azure.patch_results import PatchResults
 from providers.azure.reading import Reader
 from providers.azure.resource_graph import summarize
 from providers.azure.resources import (
@@ -43,6 +44,7 @@ from providers.base import (
     TagChange,
 )
 from providers.errors import NotFound
+from providers.operations import Reimage
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
@@ -95,6 +97,7 @@ class AzureProvider(AzureCompanions):
         self._sizes = SkuCatalog(stored_sizes)
         self._failures = FailureDetails()
         self._deletions = DeletionResults()
+        self._patches = PatchResults()
         self._network = NetworkCache()
         self._group_lists = GroupLists()
         self._set_lists = ScaleSetLists()
@@ -156,6 +159,7 @@ class AzureProvider(AzureCompanions):
         instances = _with_failed_deletions(instances_of(vms, reasons), undeleted)
         if known.complete and any(map(_lacks_guest_report, instances)):
             reader.connection.fallbacks.note(Fallback.READS_BY_NAME)
+        instances = await self._patches.with_results(reader.connection, reader.ref, instances)
         locks = known.locks
         if locks is not None:
             owned = [one for found in instances for one in found.owned_resources]
@@ -249,7 +253,11 @@ class AzureProvider(AzureCompanions):
         elif isinstance(operation, PowerOperation):
             self._failures.remember(ref, name, await writer.power(name, operation))
         elif isinstance(operation, InstallPatches):
-            self._failures.remember(ref, name, await writer.install_patches(name, operation))
+            url = await writer.install_patches(name, operation)
+            self._failures.remember(ref, name, url)
+            self._patches.remember(ref, name, url)
+        elif isinstance(operation, Reimage):
+            self._failures.remember(ref, name, await writer.reimage(name, operation))
         elif isinstance(operation, SetUserData):
             self._failures.remember(ref, name, await writer.set_user_data(name, operation))
         elif isinstance(operation, LockChange):

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from providers.base import Priority
+from providers.documents import mapping_in
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,9 +22,11 @@ if TYPE_CHECKING:
         ScaleSetRef,
         ScaleSetRequest,
     )
+    from providers.operations import Reimage
 
 _PLAN = "plan"
 _EXTENSIONS = "extensions"
+_SECURITY = "securityProfile"
 
 
 def set_body(ref: ScaleSetRef, request: ScaleSetRequest) -> dict[str, Json]:
@@ -59,7 +62,7 @@ def vm_body(ref: ScaleSetRef, request: InstanceRequest) -> dict[str, Json]:
     ``plan`` of the document is sent outside of ``properties``; ``extensions`` are left out, because they are
     separate resources.
     """
-    document = dict(request.document)
+    document = _without_standard_security(request.document)
     plan = document.pop(_PLAN, None)
     document.pop(_EXTENSIONS, None)
     body: dict[str, Json] = {
@@ -79,6 +82,19 @@ def vm_body(ref: ScaleSetRef, request: InstanceRequest) -> dict[str, Json]:
     return body
 
 
+def _without_standard_security(document: Mapping[str, Json]) -> dict[str, Json]:
+    """In this api-version, a VM without a security type is a standard one, and the value ``Standard`` is refused.
+
+    Templates keep the value, because it is part of their fingerprints.
+    """
+    profile = mapping_in(document, _SECURITY)
+    if str(profile.get("securityType")).lower() != "standard":
+        return dict(document)
+    others = {name: value for name, value in document.items() if name != _SECURITY}
+    rest = {name: profile[name] for name in profile if name not in {"securityType", "uefiSettings"}}
+    return {**others, _SECURITY: rest} if rest else others
+
+
 def extension_body(ref: ScaleSetRef, extension: InstallExtension) -> dict[str, Json]:
     """An extension of a VM, in the VM's location."""
     return {"location": ref.location, "properties": dict(extension.document)}
@@ -92,6 +108,13 @@ def patches_body(patches: InstallPatches) -> dict[str, Json]:
         "rebootSetting": "IfRequired",
         parameters: {"classificationsToInclude": ["Critical", "Security"]},
     }
+
+
+def reimage_body(reimage: Reimage) -> dict[str, Json]:
+    """A reimage to the version of the image that the VM has. Azure requires ``osProfile`` for a disk that is not ephemeral."""
+    given = {"customData": reimage.custom_data, "adminPassword": reimage.password}
+    profile: dict[str, Json] = {name: value for name, value in given.items() if value}
+    return {} if reimage.is_ephemeral else {"osProfile": profile}
 
 
 def tags_body(now: Mapping[str, str], change: Mapping[str, str | None]) -> dict[str, Json]:

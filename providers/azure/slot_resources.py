@@ -8,18 +8,21 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime  # noqa: TC003 -- msgspec looks for it when it decodes
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from providers import nic_settings
 from providers.azure.network import NETWORK_API
 from providers.azure.orphans import DISKS_API
 from providers.azure.paging import read_list
 from providers.azure.reading import gather_limited
+from providers.azure.request_bodies import tags_body
 from providers.azure.states import in_utc
+from providers.azure.tags import change_tags
 from providers.azure.views import decode
 from providers.azure.vm_model import Reference  # noqa: TC001 -- msgspec looks for it when it decodes
-from providers.errors import PRECONDITION_FAILED, Conflict, NotFound
+from providers.errors import PRECONDITION_FAILED, Conflict, NotFound, need_etag
 from providers.slots import DiskGrowth, ResourceState, ResourceType, SlotResource
 
 if TYPE_CHECKING:
@@ -82,8 +85,25 @@ class SlotResources:
                 "PATCH", request.id, {"properties": {"diskSizeGB": request.size_gib}}
             )
             return
-        if not ResourceType.NIC.includes(request.id) and await self._resource(request.id):
+        found = await self._read(request.id)
+        if found is None:
+            await self._create(request)
+        elif ResourceType.NIC.includes(request.id):
+            await self._change_nic(request, found)
+        else:
             raise Conflict(PRECONDITION_FAILED, f"{request.id} already exists")
+
+    async def _change_nic(self, request: ResourceRequest, found: bytes) -> None:
+        """A PUT replaces the whole NIC, so it has all that was read, and is sent only for a change of the settings."""
+        tags, nic = decode(found, _Resource).tags or {}, decode(found, dict[str, Any])
+        properties = nic_settings.changed(nic["properties"], request.document, request.earlier)
+        if properties is None:
+            await change_tags(self.connection, self.ref.location, request.id, request.tags)
+            return
+        body = {**nic, **tags_body(tags, request.tags), "properties": properties}
+        await self._change("PUT", request.id, body, need_etag(nic.get("etag"), request.id))
+
+    async def _create(self, request: ResourceRequest) -> None:
         body: dict[str, object] = {
             "location": self.ref.location,
             "tags": dict(request.tags),
@@ -106,14 +126,20 @@ class SlotResources:
         )
         return [row.id for row in rows if row.name.lower().startswith(prefixes)]
 
-    async def _resource(self, resource_id: str) -> SlotResource | None:
+    async def _read(self, resource_id: str) -> bytes | None:
         try:
             answer = await self.connection.get(
                 resource_id, _query(resource_id), region=self.ref.location
             )
         except NotFound:
             return None
-        found = decode(answer.body, _Resource)
+        return answer.body
+
+    async def _resource(self, resource_id: str) -> SlotResource | None:
+        body = await self._read(resource_id)
+        if body is None:
+            return None
+        found = decode(body, _Resource)
         properties, vm = found.properties, found.properties.virtual_machine
         return SlotResource(
             id=found.id,
@@ -127,9 +153,11 @@ class SlotResources:
             last_used_at=in_utc(properties.last_used),
         )
 
-    async def _change(self, method: str, resource_id: str, body: dict[str, object]) -> None:
+    async def _change(
+        self, method: str, resource_id: str, body: dict[str, object], etag: str | None = None
+    ) -> None:
         await self.connection.change(
-            method, resource_id, _query(resource_id), region=self.ref.location, body=body
+            method, resource_id, _query(resource_id), region=self.ref.location, body=body, etag=etag
         )
 
 

@@ -26,6 +26,7 @@ from providers.base import (
 )
 from providers.documents import without_gc
 from providers.errors import Transient
+from providers.patches import PatchResult
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -64,10 +65,23 @@ class MaintenanceStatus(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     pre_maintenance_window_end_time: datetime | None = None
 
 
-class PatchInstallation(msgspec.Struct, frozen=True, gc=False):
-    """``lastPatchInstallationSummary``."""
+class PatchError(msgspec.Struct, frozen=True, gc=False):
+    """``error`` of an installation of patches. One that has succeeded may have it, too."""
+
+    message: str | None = None
+
+
+class PatchInstallation(msgspec.Struct, frozen=True, gc=False, rename="camel"):
+    """``lastPatchInstallationSummary``, or the output of the operation."""
 
     status: str | None = None
+    start_time: datetime | None = None
+    installed_patch_count: int | None = None
+    failed_patch_count: int | None = None
+    pending_patch_count: int | None = None
+    excluded_patch_count: int | None = None
+    not_selected_patch_count: int | None = None
+    error: PatchError | None = None
 
 
 class PatchStatus(msgspec.Struct, frozen=True, gc=False, rename="camel"):
@@ -214,6 +228,7 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
     all_ids, owned_ids = _resources(model)
     document, image_version = document_and_image_version(model)
     maintenance, patches = view.maintenance_redeploy_status, view.patch_status
+    installation = patches.last_patch_installation_summary if patches else None
     # In the order of the fields: with keywords, this call takes twice as long.
     return Instance(
         vm.name,
@@ -237,10 +252,11 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
         None,  # deletion_failure
         image_version,
         _maintenance_until(maintenance) if maintenance else None,
-        patches is not None and _is_patching(patches),
+        installation is not None and _is_in_progress(installation),
         () if vm.identity is None and model.hardware_profile else _identity_ids(vm),
         model.vm_id.lower() if priority is _SPOT and model.vm_id else None,
         view.is_brief,
+        patch_result(installation) if installation else None,
     )
 
 
@@ -261,9 +277,24 @@ def _maintenance_until(status: MaintenanceStatus) -> datetime | None:
     return in_utc(status.pre_maintenance_window_end_time)
 
 
-def _is_patching(status: PatchStatus) -> bool:
-    last = status.last_patch_installation_summary
-    return last is not None and (last.status or "").lower() == "inprogress"
+def _is_in_progress(installation: PatchInstallation) -> bool:
+    return (installation.status or "").lower() == "inprogress"
+
+
+def patch_result(installation: PatchInstallation | None) -> PatchResult | None:
+    """The result of an installation; None unless it has ended."""
+    if installation is None or not installation.status or _is_in_progress(installation):
+        return None
+    return PatchResult(
+        status=installation.status,
+        started_at=in_utc(installation.start_time),
+        installed=installation.installed_patch_count,
+        failed=installation.failed_patch_count,
+        pending=installation.pending_patch_count,
+        excluded=installation.excluded_patch_count,
+        not_selected=installation.not_selected_patch_count,
+        error=(installation.error.message or "") if installation.error else "",
+    )
 
 
 @lru_cache(maxsize=256)  # all VMs share a few combinations

@@ -23,6 +23,7 @@ from providers.azure.reading import COMPUTE_API, Reader
 from providers.azure.request_bodies import (
     extension_body,
     patches_body,
+    reimage_body,
     set_body,
     set_change,
     tags_body,
@@ -37,6 +38,7 @@ from providers.errors import (
     ProviderError,
     Rejected,
     Transient,
+    need_etag,
 )
 from providers.migration import OldVmAction, is_availability_set
 
@@ -64,6 +66,7 @@ if TYPE_CHECKING:
         SetUserData,
     )
     from providers.migration import OldVmChange
+    from providers.operations import Reimage
 
 _OPERATION = "azure-asyncoperation"
 
@@ -97,7 +100,7 @@ class Writer:
 
     async def change_scale_set(self, request: ScaleSetRequest, etag: str) -> ScaleSet:
         """Change tags and zones of the scale set. Raises ``Conflict`` if its etag is no longer ``etag``."""
-        _need_etag(etag, f"the scale set {self.ref.name}")
+        need_etag(etag, f"the scale set {self.ref.name}")
         # The SDK adds the quotes that If-Match needs, which some answers leave out.
         answer = await self._send(
             self._scale_sets.begin_update,
@@ -191,6 +194,11 @@ class Writer:
         answer = await self._send(begin[operation], name)
         return answer.headers.get(_OPERATION)
 
+    async def reimage(self, name: str, reimage: Reimage) -> str | None:
+        """Start to give an instance a new OS disk. Returns the URL of the operation."""
+        answer = await self._send(self._vms.begin_reimage, name, reimage_body(reimage) or None)
+        return answer.headers.get(_OPERATION)
+
     async def remove_extension(self, name: str, extension: str) -> None:
         """Start to remove an extension. Azure answers 204 if the instance does not have it."""
         await self._send(self._extensions.begin_delete, name, extension)
@@ -211,7 +219,7 @@ class Writer:
 
     async def tag(self, vm: Vm, change: Mapping[str, str | None]) -> None:
         """Change tags of an instance that was just read. Raises ``Conflict`` if it was changed since."""
-        _need_etag(vm.etag, vm.name)
+        need_etag(vm.etag, vm.name)
         await self._send(
             self._vms.begin_update,
             vm.name,
@@ -299,12 +307,3 @@ async def _with_body(call: Awaitable[object], hook: _ResponseHook) -> None:
         if hook.response is None or not answer_of(hook.response).is_success:
             raise
         await hook.response.read()
-
-
-def _need_etag(etag: str | None, name: str) -> None:
-    """Raise ``Transient`` if an etag is missing: the change could overwrite one by others, such as a new hold."""
-    if not etag:
-        raise Transient(
-            "NoEtag",
-            f"Azure's answer has no etag for {name}, so it is not changed; the next pass reads it again",
-        )

@@ -16,6 +16,7 @@ from providers.base import (
     TagChange,
 )
 from providers.managed_locks import check_unchanged, managed_lock, observed_lock
+from providers.operations import Reimage
 from providers.simulated import deletions
 from providers.simulated.creations import planned_failure
 from providers.simulated.world import error_texts, extensions, locks, maintenance, scale_sets
@@ -71,6 +72,7 @@ def _change_lock(world: World, ref: ScaleSetRef, name: str, change: LockChange) 
 
 
 def _change_vm(world: World, ref: ScaleSetRef, name: str, operation: Operation) -> None:
+    operation = PowerOperation.REIMAGE if isinstance(operation, Reimage) else operation
     record = world.vms.member(ref, name)
     if record is None:
         raise error_texts.resource_missing("virtualMachines", name, ref.resource_group)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from providers import nic_settings
 from providers.documents import mapping_in, mappings_in
 from providers.simulated.world import attachments, error_texts, locks, resources
 from providers.simulated.world.capacity import zone_is_down
@@ -68,9 +69,10 @@ def put(world: World, ref: ScaleSetRef, request: ResourceRequest | DiskGrowth) -
     if isinstance(request, DiskGrowth):
         attachments.store(world, request.id, grown(world, request.id, request.size_gib), _SECONDS)
         return
+    found = attachments.stored(world, request.id)
     if ResourceType.NIC.includes(request.id):
-        properties = _with_addresses(world, request)
-    elif attachments.stored(world, request.id):
+        properties = _nic_properties(world, request, mapping_in(found, "properties"))
+    elif found:
         raise error_texts.exists(request.id)
     else:
         properties = new_content(world, request.id, request.document)
@@ -80,7 +82,7 @@ def put(world: World, ref: ScaleSetRef, request: ResourceRequest | DiskGrowth) -
         "id": request.id,
         "type": next(str(one) for one in ResourceType if one.includes(request.id)),
         "location": ref.location,
-        "tags": dict(request.tags),
+        "tags": {**mapping_in(found, "tags"), **request.tags},
         "properties": properties,
         **({"sku": {"name": request.sku}} if request.sku else {}),
         **({"zones": [request.zone]} if request.zone else {}),
@@ -120,9 +122,13 @@ def new_content(world: World, target: str, properties: Mapping[str, object]) -> 
     return {**({"diskSizeGB": size} if size else {}), **properties}
 
 
-def _with_addresses(world: World, request: ResourceRequest) -> dict[str, object]:
+def _nic_properties(
+    world: World, request: ResourceRequest, found: Mapping[str, object]
+) -> dict[str, object]:
     """The properties of a NIC. It keeps its address as long as it exists."""
-    properties = copy_document(request.document)
+    wanted = copy_document(request.document)
+    changed = nic_settings.changed(found, wanted, request.earlier) if found else wanted
+    properties = changed or found
     number = world.next_turn()
     address = address_of(world, request.id) or f"10.0.{number // 250 % 256}.{4 + number % 250}"
     first, *others = mappings_in(properties, "ipConfigurations")

@@ -22,7 +22,7 @@ from controller.cli.handlers.scale_set_tags import (
 )
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.core.disruption import disruption_records, drain, power
-from controller.core.disruption.actions import POWER_OPERATIONS
+from controller.core.disruption.actions import request_for
 from controller.core.gate import commands
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
@@ -30,6 +30,7 @@ from controller.core.model.reasons import Reason
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance
+from controller.engine.execute.instance_requests import add_password
 from controller.spec.values import Action
 from providers.base import PowerState
 from providers.errors import OutcomeUnknown, ProviderError
@@ -307,7 +308,7 @@ def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -
 async def _send(
     request: PowerRequest, fleet: Fleet, access: FleetAccess, report: PassReport, member: Member
 ) -> None:
-    operation = POWER_OPERATIONS[request.action]
+    operation = add_password(request_for(context_of(fleet, report), member, request.action))
     why = request.recording.sentence(f"{request.verb} was requested")
     step = commands.operation(member, request.action, request.verb, why, operation)
     try:

@@ -47,6 +47,7 @@ class KnownVm:
         deletion_failed: Whether Azure has reported that this deletion failed.
         has_successor: Whether a VM was created in its place.
         failure: Identifies its last recorded failure; ``correlation_id`` is that of the request which has failed.
+        patches: Identifies the last recorded result of an installation of patches.
     """
 
     phase: Phase
@@ -61,6 +62,7 @@ class KnownVm:
     failure: str = ""
     correlation_id: str = ""
     requested_at: datetime | None = None
+    patches: str = ""
 
 
 @dataclass(frozen=True, slots=True)

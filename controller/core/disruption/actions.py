@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import reimage
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.disruption_records import SETTLE_TIME, is_busy
 from controller.core.gate.proposal import Kind
@@ -27,11 +28,11 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.outcome import Outcomes
     from controller.core.model.observed import Member
+    from providers.base import Operation
 
 POWER_OPERATIONS = {
     Action.RESTART: PowerOperation.RESTART,
     Action.REDEPLOY: PowerOperation.REDEPLOY,
-    Action.REIMAGE: PowerOperation.REIMAGE,
     Action.PERFORM_MAINTENANCE: PowerOperation.PERFORM_MAINTENANCE,
     Action.START: PowerOperation.START,
     Action.STOP: PowerOperation.POWER_OFF,
@@ -46,14 +47,24 @@ _NOT_RUNNING = Blocked(Prevented.IN_PROGRESS, "it must be running")
 _CHANGING = frozenset({ProvisioningState.CREATING, ProvisioningState.UPDATING})
 
 
+def request_for(context: PlanningContext, member: Member, action: Action) -> Operation:
+    """Return the request for an action that nothing forbids."""
+    if action is Action.INSTALL_PATCHES:
+        return InstallPatches((member.template or context.pools[member.name].template).os)
+    if action is not Action.REIMAGE:
+        return POWER_OPERATIONS[action]
+    if request := reimage.request_for(context, member):
+        return request
+    raise LookupError(f"{member.name} would be reimaged, but its template is not known")
+
+
 def operate(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
     """Request the action of a record. The record gets the time first, so that the request is never repeated."""
     context, member = outcomes.context, one.member
     if record.action is Action.DRAIN:
         outcomes.add(one, record, Stage.RESTING)
         return
-    template = member.template or context.pools[member.name].template
-    request = POWER_OPERATIONS.get(record.action) or InstallPatches(template.os)
+    request = request_for(context, member, record.action)
     what = _WHAT.get(record.action, record.action.lower())
     add_operation(
         outcomes.draft, replace(one.proposal(Kind.DECIDED), action=record.action), what, request

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from providers.base import Instance
+    from providers.patches import PatchResult
 
 SETTLE_TIME = timedelta(minutes=2)
 """For this long after a request, a VM may be shown as it was before."""
@@ -165,6 +166,15 @@ class DisruptionRecord:
         if self.acted_at is None:
             return False
         return now < self.acted_at + SETTLE_TIME or is_busy(instance)
+
+    def patch_result(self, instance: Instance) -> PatchResult | None:
+        """Return the result of the patches that this record has requested, or of later ones; None if there is none yet."""
+        result = instance.last_patches
+        if self.action is not Action.INSTALL_PATCHES or self.acted_at is None or result is None:
+            return None
+        # The recorded time is rounded up, and Azure has its own clock.
+        is_earlier = result.started_at and result.started_at < self.acted_at - SETTLE_TIME
+        return None if is_earlier else result
 
 
 def is_busy(instance: Instance) -> bool:

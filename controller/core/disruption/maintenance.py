@@ -69,8 +69,11 @@ def is_offered(context: PlanningContext, member: Member) -> bool:
 def unfinished(
     context: PlanningContext, candidate: Candidate, record: DisruptionRecord
 ) -> Candidate | None:
-    """Return the candidate while its action is in progress, or its VM has not served since; otherwise None."""
+    """Return the candidate while its action is in progress or has failed, or its VM has not served since; otherwise None."""
     member = candidate.member
+    if failure := failed_patches(context, member, record):
+        resting = replace(candidate, serves_again=True)
+        return resting.hindered(failure, Effect.RESTS, needs_person=True)
     if not is_unfinished(context, member, record):
         return None
     if not _is_overdue(context, member, record):
@@ -79,6 +82,20 @@ def unfinished(
     return candidate.hindered(
         Blocked(Prevented.NOT_SERVING, words), Effect.RESTS, needs_person=True
     )
+
+
+def failed_patches(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> Blocked | None:
+    """Return how the installation of patches on a VM has failed, and what to do."""
+    result = record.patch_result(member.instance)
+    if result is None or not result.is_failure:
+        return None
+    words = (
+        f"the installation of patches on {member.name} has failed ({result.summary}); "
+        f"to try again, change the id of the operation, or run `evenkeel replace {context.fleet.title}/{member.name}`"
+    )
+    return Blocked(Prevented.PATCHES_FAILED, words)
 
 
 def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
@@ -144,11 +161,12 @@ def _missing_voter(context: PlanningContext) -> Member | None:
 
 @once_per_context
 def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
-    return {
-        record.action: Blocked(
-            Prevented.NOT_SERVING, f"{one.name} has not served since the action {record.action}"
-        )
-        for reason in (Reason.OPERATION, Reason.MAINTENANCE)
-        for one, record in begun(context, reason)
-        if _is_overdue(context, one, record) and is_unfinished(context, one, record)
-    }
+    found = {}
+    for reason in (Reason.OPERATION, Reason.MAINTENANCE):
+        for one, record in begun(context, reason):
+            if failure := failed_patches(context, one, record):
+                found[record.action] = failure
+            elif _is_overdue(context, one, record) and is_unfinished(context, one, record):
+                words = f"{one.name} has not served since the action {record.action}"
+                found[record.action] = Blocked(Prevented.NOT_SERVING, words)
+    return found

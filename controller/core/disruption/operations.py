@@ -105,6 +105,10 @@ def _in_progress(
     context: PlanningContext, member: Member, record: DisruptionRecord
 ) -> Candidate | None:
     asking = _asking(context, member, record.action)
+    if maintenance.failed_patches(context, member, record):
+        # An operation with a new id is the way to try again, so only one that the VM has had stops there.
+        reach, serial = _reach(context), _serial(member)
+        asking = [one for one in asking if not reach[key_of_operation(one)].is_needed(serial)]
     found = maintenance.unfinished(
         context, _candidate(member, record.action, asking[-1].id if asking else ""), record
     )

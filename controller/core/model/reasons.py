@@ -115,6 +115,7 @@ class Prevented(StrEnum):
     PAUSED = "Paused"
     ROLLOUT_STEP = "RolloutStep"
     NOT_SERVING = "NotServing"
+    PATCHES_FAILED = "PatchesFailed"
     NEEDS_REPLACEMENT = "NeedsReplacement"
     TEMPLATE_UNKNOWN = "TemplateUnknown"
     ZONE_SUSPECT = "ZoneSuspect"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import reimage
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.protection.data_disks import data_disks_deleted_with
@@ -33,11 +34,13 @@ _ERASING = frozenset({Action.REPLACE, Action.REIMAGE})
 def protection(
     context: PlanningContext, member: Member, action: Action, *, is_asked: bool = False
 ) -> Blocked | None:
-    """Return the lock or hold that forbids an action.
+    """Return the lock or hold that forbids an action, or what it would lose.
 
     What protects a VM from deletion does not prevent a restart, except a hold: its owner may want the VM as it is.
     """
     if context.blockers.may_delete(member.name):
+        if action is Action.REIMAGE:
+            return reimage.obstacle(context, member)
         return _data_disks(context, member) if action is Action.REPLACE and not is_asked else None
     ref = context.fleet.ref
     if action in _ERASING:

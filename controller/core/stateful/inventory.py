@@ -10,6 +10,7 @@ from controller.core.model import tags
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.serials import serial_of
 from controller.core.protection.locks import describe_scope, read_only_lock
+from controller.core.rollout.versions import known_templates
 from controller.core.stateful import documents, record
 from controller.core.stateful.names import DiskName, disk_named, unusable_zone
 from controller.core.stateful.nat_rules import with_nat_rules
@@ -49,12 +50,16 @@ class Disk:
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
-    """The disks and NICs that the next VM of a slot needs. ``resources`` are all that exist, by id in lower case."""
+    """The disks and NICs that the next VM of a slot needs. ``resources`` are all that exist, by id in lower case.
+
+    ``templates`` are those that are known, which its NICs may have been written from.
+    """
 
     slot: Slot
     disks: tuple[Disk, ...]
     nics: Mapping[str, Document]
     resources: Mapping[str, SlotResource]
+    templates: tuple[Template, ...] = ()
 
     @property
     def needed(self) -> list[SlotResource]:
@@ -101,7 +106,8 @@ def take_inventory(context: PlanningContext, slot: Slot, template: Template) -> 
         snapshot = None if is_given_up else snapshot
         disks.append(Disk(name, wanted, disk, name in used, snapshot, moves, is_given_up))
     nics = with_nat_rules(documents.kept_nics(fleet, template, slot), fleet, slot, context.observed)
-    return Inventory(slot, tuple(disks), nics, resources)
+    templates = (template, *known_templates(fleet, context.observed))
+    return Inventory(slot, tuple(disks), nics, resources, templates)
 
 
 def _is_lost(context: PlanningContext, slot: Slot, disk: SlotResource) -> bool:

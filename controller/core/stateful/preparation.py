@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Prepare
-from controller.core.stateful import record
+from controller.core.stateful import documents, record
+from providers import nic_settings
 from providers.documents import mapping_in
 from providers.slots import DiskGrowth, ResourceRequest
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from controller.core.stateful.inventory import Disk, Inventory
     from controller.core.stateful.names import DiskName
     from controller.spec.values import Fleet
+    from providers.base import Document
     from providers.slots import SlotResource
 
 _SNAPSHOT_SKU = "Standard_ZRS"
@@ -93,17 +96,29 @@ class Preparation:
         inventory = self._inventory
         disks = [one.name for one in inventory.disks]
         for nic_id, document in inventory.nics.items():
-            text = json.dumps([document, record.format_disks(disks)], sort_keys=True)
-            digest = hashlib.sha256(text.encode()).hexdigest()[:12]
+            digest = _nic_digest(document, record.format_disks(disks))
             found = inventory.resources.get(nic_id.lower())
-            own = {**(found.tags if found else {}), **self._tags(disks), tags.TEMPLATE: digest}
+            settings = "".join(nic_settings.digests_of(document))[: tags.VALUE_LIMIT]
+            own = {**self._tags(disks), tags.TEMPLATE: digest, tags.SLOT_NETWORK: settings}
             request = ResourceRequest(nic_id, own, document)
             if found is None:
                 is_lost = any(one.was_used for one in inventory.disks)
                 why = "it is missing, so the slot gets a new address" if is_lost else "it is new"
                 yield self._step("create NIC", why, request)
             elif found.tags.get(tags.TEMPLATE) != digest:
+                request = replace(request, earlier=self._earlier_settings(nic_id, found))
                 yield self._step("update NIC", "the template or the disks have changed", request)
+
+    def _earlier_settings(self, nic_id: str, found: SlotResource) -> frozenset[str]:
+        """Return what the last request has set. Version 0.2.0 left only the digest of the whole template."""
+        if recorded := found.tags.get(tags.SLOT_NETWORK):
+            return frozenset(re.findall("." * nic_settings.DIGEST_LENGTH, recorded))
+        slot, disks = self._inventory.slot, found.tags.get(tags.SLOT_DISKS, "")
+        for template in self._inventory.templates:
+            document = documents.kept_nics(self._fleet, template, slot).get(nic_id, {})
+            if _nic_digest(document, disks) == found.tags.get(tags.TEMPLATE):
+                return frozenset(nic_settings.digests_of(document))
+        return frozenset()
 
     def _tags(self, before: Sequence[DiskName]) -> dict[str, str]:
         fleet = self._fleet
@@ -120,6 +135,10 @@ class Preparation:
         key = self._inventory.slot.key
         is_new = request.id.lower() not in self._inventory.resources
         return Prepare(request.id, key, what, Reason.SLOT_EMPTY, why, request, is_new)
+
+
+def _nic_digest(document: Document, disks: str) -> str:
+    return hashlib.sha256(json.dumps([document, disks], sort_keys=True).encode()).hexdigest()[:12]
 
 
 def _creation(source: object) -> dict[str, Any]:

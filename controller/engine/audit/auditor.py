@@ -201,6 +201,9 @@ class Auditor:
             known, findings["failures"] = observation_records.with_failures(
                 known, failures, excerpt, _key(fleet), now
             )
+        known, patches = observation_records.with_patch_results(known, observed)
+        if patches:
+            findings["patches"] = patches
         if drift != before.drift:
             findings["drift"] = observation_records.drift_entry(drift)
         return known, findings

@@ -1,4 +1,4 @@
-"""The record of what a pass has found: VMs that no longer exist, new failures, and changed drift."""
+"""The record of what a pass has found: VMs that no longer exist, new failures, results of patches, and changed drift."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 from controller.core.audit.known_vms import ALL_FIELDS, failure_identity
 from controller.core.audit.mentions import by_vm
 from controller.core.audit.records import REFUSED
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.status.problems import failure_of
+from controller.formats.documents.observation import patches_entry
 from controller.formats.text import time_text
 
 if TYPE_CHECKING:
@@ -80,6 +82,20 @@ def with_failures(
             }
         )
     return replace(known, vms=vms), rows
+
+
+def with_patch_results(known: KnownFleet, observed: Observed) -> tuple[KnownFleet, list[Json]]:
+    """Note the results of requested installations of patches as recorded, and return the rows of the new ones."""
+    records, noted = records_by_name(observed), {}
+    rows: list[Json] = []
+    for member in (one for one in observed.owned if one.name in records and one.name in known.vms):
+        record = records[member.name]
+        if result := record.patch_result(member.instance):
+            identity = f"{record.acted_at} {result.status} {result.installed} {result.failed}"
+            if identity != known.vms[member.name].patches:
+                noted[member.name] = replace(known.vms[member.name], patches=identity)
+                rows.append({"target": member.name, **patches_entry(result)})
+    return replace(known, vms={**known.vms, **noted}) if noted else known, rows
 
 
 def drift_entry(counts: Mapping[str, int]) -> Json:

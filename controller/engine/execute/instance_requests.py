@@ -1,9 +1,10 @@
-"""Requests to create VMs, from the template of their pool."""
+"""Requests to create and reimage VMs, from the template of their pool."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from copy import deepcopy
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.lifecycle.windows_host_names import windows_computer_name
@@ -12,13 +13,14 @@ from controller.core.model.tags import member_tags
 from controller.core.stateful.documents import attaching
 from controller.engine.system.passwords import new_password
 from providers.base import InstanceRequest, Priority
+from providers.operations import Reimage
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from controller.core.model.steps import Create
     from controller.spec.values import Fleet, Pool
-    from providers.base import Document, Json
+    from providers.base import Document, Json, Operation
 
 _VERBATIM = frozenset({"extensions", "userData", "customData"})
 """Parts of a template with user scripts and data, in which ``${name}`` has its own meaning."""
@@ -47,6 +49,13 @@ def instance_request(
         max_price=spot.max_price if spot else None,
         identity_ids=pool.template.identity_ids,
     )
+
+
+def add_password(operation: Operation) -> Operation:
+    """Return an operation with a new administrator password, if it sets up Windows again."""
+    if isinstance(operation, Reimage) and operation.needs_password:
+        return replace(operation, password=new_password())
+    return operation
 
 
 def host_name(fleet: Fleet, instance: str, slot: str = "") -> str:

@@ -21,6 +21,7 @@ from controller.core.model.snapshots import update_members
 from controller.core.model.tags import LEAVING
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout.versions import known_templates
+from controller.engine.execute.instance_requests import add_password
 from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb, accepted, not_sent, refused
 from controller.engine.execute.scale_set_writes import has_counts, write_settled
 from controller.engine.observe.fleet import observe_members, read_old_set
@@ -120,7 +121,7 @@ async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Pr
         return noted.with_outcomes(not_sent(Verb.OPERATE, name, _STILL_TAGGED))
     progress = replace(progress, memory=memory_updates.after_request(progress.memory, name, None))
     try:
-        await work.provider.operate(work.fleet.ref, name, step.request)
+        await work.provider.operate(work.fleet.ref, name, add_password(step.request))
     except ProviderError as error:
         if not isinstance(error, OutcomeUnknown):
             progress = _remember(work, progress, name, step.action, error)

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
         ScaleSetRef,
         SizeFacts,
     )
+    from providers.patches import PatchResult
 
 _SECRET_KEYS = frozenset(
     {"adminPassword", "customData", "userData", "protectedSettings", "secrets"}
@@ -235,10 +236,26 @@ def _instance_entry(member: Member) -> dict[str, Json]:
         "imageVersion": found.image_version,
         "maintenanceUntil": time_text(found.maintenance_until) if found.maintenance_until else None,
         "patching": found.is_patching or None,
+        "lastPatches": patches_entry(found.last_patches) if found.last_patches else None,
         "document": _without_secrets(found.document) if found.document else None,
     }
     always = ("zone", "faultDomain")
     return {key: value for key, value in entry.items() if value is not None or key in always}
+
+
+def patches_entry(result: PatchResult) -> dict[str, Json]:
+    """Return the result of an installation of patches, without what Azure has not reported."""
+    entry: dict[str, Json] = {
+        "status": result.status,
+        "startedAt": time_text(result.started_at) if result.started_at else None,
+        "installed": result.installed,
+        "failed": result.failed,
+        "pending": result.pending,
+        "excluded": result.excluded,
+        "notSelected": result.not_selected,
+        "error": result.error or None,
+    }
+    return {key: value for key, value in entry.items() if value is not None}
 
 
 def _failure_entry(failure: Failure) -> dict[str, Json]:

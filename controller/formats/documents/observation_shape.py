@@ -37,6 +37,7 @@ from providers.base import (
     SizeFacts,
     SubnetFacts,
 )
+from providers.patches import PatchResult
 
 _FIRST_YEAR, _LAST_YEAR = 1970, 2199
 
@@ -97,6 +98,23 @@ class ExtensionShape(Shape):
         return Extension(self.name, self.state, self.failure.value() if self.failure else None)
 
 
+class PatchesShape(Shape):
+    """The result of the last installation of patches. Numbers that the provider did not report are absent."""
+
+    status: Text
+    started_at: Moment | None = None
+    installed: Count | None = None
+    failed: Count | None = None
+    pending: Count | None = None
+    excluded: Count | None = None
+    not_selected: Count | None = None
+    error: str = ""
+
+    def value(self) -> PatchResult:
+        """Return the controller's value."""
+        return PatchResult(**dict(self))
+
+
 class InstanceShape(Shape):
     """One VM. ``owned`` false: not managed by Evenkeel.
 
@@ -126,6 +144,7 @@ class InstanceShape(Shape):
     image_version: str | None = None
     maintenance_until: Moment | None = None
     patching: bool = False
+    last_patches: PatchesShape | None = None
 
     def value(self) -> Instance:
         """Return the controller's value."""
@@ -148,6 +167,7 @@ class InstanceShape(Shape):
             image_version=self.image_version,
             maintenance_until=self.maintenance_until,
             is_patching=self.patching,
+            last_patches=self.last_patches.value() if self.last_patches else None,
             extensions=None
             if self.extensions is None
             else tuple(extension.value() for extension in self.extensions),

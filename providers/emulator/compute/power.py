@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 from providers.base import InstallPatches, PowerOperation, Priority
 from providers.emulator.compute.os_state import check_can_run
 from providers.emulator.compute.vm_disks import is_windows
+from providers.emulator.compute.vm_views import patch_summary
 from providers.emulator.compute.vms import existing, start_operation, start_timed_operation
 from providers.emulator.http.async_answers import accepted
 from providers.emulator.http.errors import ArmError, required
-from providers.emulator.http.messages import Reply, timestamp
+from providers.emulator.http.messages import Reply
 from providers.emulator.http.resource_rules import not_emulated
 from providers.emulator.http.routes import Route
 from providers.simulated.world import locks
@@ -51,16 +52,11 @@ def install_patches(emulator: Emulator, request: Request) -> Reply:
         raise required("rebootSetting")
     patches = InstallPatches("Windows" if is_windows(record.document) else "Linux")
     emulator.region.operate(record.ref, record.name, patches)
-    # The simulated guests have no updates to install.
-    counts = ("excluded", "notSelected", "pending", "installed", "failed")
     result = {
-        "status": "Succeeded",
+        **patch_summary(emulator, existing(emulator, request), "startDateTime"),
         "installationActivityId": emulator.request_guid(),
         "rebootStatus": "NotNeeded",
-        "maintenanceWindowExceeded": False,
-        **{f"{one}PatchCount": 0 for one in counts},
         "patches": [],
-        "startDateTime": timestamp(emulator.region.clock.now),
     }
     return accepted(emulator, request, start_operation(emulator, record, result=result), status=202)
 

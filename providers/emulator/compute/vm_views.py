@@ -12,7 +12,7 @@ from providers.emulator.compute.vm_bodies import KIND, provisioning_state
 from providers.emulator.compute.vm_disks import disk_names, is_windows
 from providers.emulator.http.messages import timestamp
 from providers.simulated.world import extensions, instances, maintenance
-from providers.simulated.world.lifecycle import INSTALL_PATCHES
+from providers.simulated.world.instances import last_patches
 
 if TYPE_CHECKING:
     from providers.base import Instance
@@ -78,14 +78,27 @@ def _maintenance(emulator: Emulator, record: InstanceRecord) -> dict[str, object
 
 
 def _patches(emulator: Emulator, record: InstanceRecord, instance: Instance) -> dict[str, object]:
-    starts = [one.at for one in record.operations if one.operation == INSTALL_PATCHES]
-    if not starts:
+    summary = patch_summary(emulator, record, "startTime")
+    if instance.is_patching:
+        summary = {"status": "InProgress", "startTime": summary["startTime"]}
+    return {"patchStatus": {"lastPatchInstallationSummary": summary}} if summary else {}
+
+
+def patch_summary(emulator: Emulator, record: InstanceRecord, start: str) -> dict[str, object]:
+    """How the last installation of patches ends; empty if there was none. ``start`` is the key of its time."""
+    result = last_patches(record, emulator.region.clock, emulator.world.scenario)
+    if result is None or result.started_at is None:
         return {}
-    summary = {
-        "status": "InProgress" if instance.is_patching else "Succeeded",
-        "startTime": timestamp(emulator.region.clock.at(starts[-1])),
+    return {
+        "status": result.status,
+        start: timestamp(result.started_at),
+        "maintenanceWindowExceeded": False,
+        "excludedPatchCount": result.excluded,
+        "notSelectedPatchCount": result.not_selected,
+        "pendingPatchCount": result.pending,
+        "installedPatchCount": result.installed,
+        "failedPatchCount": result.failed,
     }
-    return {"patchStatus": {"lastPatchInstallationSummary": summary}}
 
 
 def statuses(

@@ -15,6 +15,7 @@ from providers.base import (
     ProvisioningState,
 )
 from providers.documents import NamedDocument, mapping_in
+from providers.patches import PatchResult
 from providers.simulated.world import (
     attachments,
     error_texts,
@@ -26,7 +27,7 @@ from providers.simulated.world import (
 )
 from providers.simulated.world.capacity import not_offered, zone_is_down
 from providers.simulated.world.documents import copy_document
-from providers.simulated.world.lifecycle import AZURE_STATES, Phase
+from providers.simulated.world.lifecycle import AZURE_STATES, INSTALL_PATCHES, Phase
 from providers.simulated.world.records import CurrentPhase, InstanceRecord
 from providers.sizes import size_facts
 
@@ -228,7 +229,26 @@ def _shown(
         record.life.phase is _PATCHING,
         record.identity_ids,
         record.unique_id if record.priority is _SPOT else None,
+        False,  # noqa: FBT003 -- is_brief
+        last_patches(record, clock, scenario)
+        if record.operations and record.life.phase is not _PATCHING
+        else None,
     )
+
+
+def last_patches(
+    record: InstanceRecord, clock: VirtualClock, scenario: Scenario
+) -> PatchResult | None:
+    """How the last installation of patches on a VM ends. A simulated guest has none to install, unless one is to fail."""
+    starts = [one.at for one in record.operations if one.operation == INSTALL_PATCHES]
+    if not starts:
+        return None
+    fails = any(
+        fault.instance in {None, record.name} and fault.since <= starts[-1] < fault.until
+        for fault in scenario.failed_patches
+    )
+    status = "Failed" if fails else "Succeeded"
+    return PatchResult(status, clock.at(starts[-1]), 0, int(fails), 0, 0, 0)
 
 
 def _health(

@@ -301,6 +301,15 @@ class HealthFault:
 
 
 @dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
+class PatchFault:
+    """Installations of patches that begin in this time fail: on one VM, or on all."""
+
+    instance: str | None = None
+    since: Seconds = 0.0
+    until: Seconds = inf
+
+
+@dataclass(frozen=True, slots=True, config=SCENARIO_CONFIG)
 class Maintenance:
     """Planned maintenance that is offered from ``at``: for one VM, or for those that exist at that time."""
 
@@ -425,6 +434,7 @@ class Scenario:
     nat_rules: tuple[NatRange, ...] = ()
     startup: Seconds = 0.0
     run_commands: tuple[CommandOutput, ...] = ()
+    failed_patches: tuple[PatchFault, ...] = ()
 
 
 Addition: TypeAlias = (

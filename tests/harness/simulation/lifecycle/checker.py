@@ -15,6 +15,7 @@ from providers.base import (
     SetUserData,
     TrafficChange,
 )
+from providers.operations import Reimage
 from tests.harness.simulation.lifecycle import disruptions
 from tests.harness.simulation.lifecycle.disruptions import REPLACED, Disruption
 from tests.harness.simulation.lifecycle.truth import LifecycleTruth, limits_of, pool_of
@@ -207,6 +208,8 @@ def _disrupted_by(change: Change) -> dict[str, Action]:
         return dict.fromkeys(request.stop, Action.DRAIN)
     if isinstance(request, PowerOperation):
         return {change.names[0]: _ACTIONS[request]}
+    if isinstance(request, Reimage):
+        return {change.names[0]: Action.REIMAGE}
     if isinstance(request, InstallPatches):
         return {change.names[0]: Action.INSTALL_PATCHES}
     return {change.names[0]: Action.UPDATE} if isinstance(request, SetUserData) else {}
