@@ -67,7 +67,12 @@ OUTSIDE = {
     ),
     "jinja2": ("controller.web.pages",),
     "jmespath": ("controller.cli.options.query",),
-    "msgspec": ("providers.azure", "providers.simulated.vm_reader", "controller.formats.text"),
+    "msgspec": (
+        "providers.azure",
+        "providers.simulated.vm_reader",
+        "controller.formats.text",
+        "controller.web.gathering",
+    ),
     "prometheus_client": (
         "controller.web.metrics",
         "controller.web.gauges",

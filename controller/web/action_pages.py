@@ -92,7 +92,7 @@ class ActionPages:
 
     def routes(self) -> Sequence[web.RouteDef]:
         """Return all routes."""
-        path = "/actions/{name}/{action}"
+        path = "/actions/{fleet}/{action}"
         return web.get(path, self._get), web.post(path, self._post)
 
     async def _get(self, request: web.Request) -> web.Response:
@@ -117,7 +117,7 @@ class ActionPages:
             return self._form(visit, str(error), 409)
 
     def _visit(self, request: web.Request, form: Mapping[str, str]) -> _Visit:
-        state = self._deps.store.view().fleet(request.match_info["name"])
+        state = self._deps.store.view().fleet(request.match_info["fleet"])
         action = request.match_info["action"]
         if state is None or action not in set(ActionName):
             page = self._render("missing.html", title="Not found", why="no such fleet or action")

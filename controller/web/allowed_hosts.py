@@ -67,5 +67,13 @@ def is_private(name: str) -> bool:
     return True
 
 
+def is_loopback(name: str) -> bool:
+    """Whether a name or address means the machine that uses it."""
+    try:
+        return ip_address(name).is_loopback
+    except ValueError:
+        return name == "localhost"
+
+
 def _dots(name: str) -> list[int]:
     return [place for place, letter in enumerate(name) if letter == "."]

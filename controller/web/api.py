@@ -7,9 +7,9 @@ only a running daemon knows, such as its last and next pass.
 from __future__ import annotations
 
 import zlib
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from aiohttp import web
 
@@ -22,23 +22,26 @@ from controller.formats.views.fleet_view import (
     instance_documents,
 )
 from controller.formats.views.instance_facts import InstanceTotals, totals_of
+from controller.formats.views.missing_fleets import missing_sentences
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.web.encoding import send
-from controller.web.list_answer import encoded, list_text, selected_items
+from controller.web.event_rows import EventRow, event_reader, with_rows
+from controller.web.gathering import Gathering, Topic, topic_routes
+from controller.web.list_answer import Items, encoded, list_text, selected_items
 from controller.web.list_query import BadQueryError, Position, read_query
+from controller.web.replicas import ALONE
 from controller.web.server import SECURITY_HEADERS
 from controller.web.slices import in_slices
 from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-    from datetime import datetime
+    from collections.abc import Sequence
 
     from controller.core.status.event_log import LoggedEvent
     from controller.engine.daemon.state_store import FleetState, StateSnapshot, StateStore
     from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import Clock
-    from controller.web.list_answer import ItemsOf
+    from controller.web.replicas import Replicas
     from providers.base import Document, Json
 
 API_VERSION = "evenkeel/v1alpha1"
@@ -55,71 +58,90 @@ _Object = dict[str, "Json"]
 _HEADERS = {**SECURITY_HEADERS, "Content-Type": "application/json; charset=utf-8"}
 
 
-class _Kind(NamedTuple):
-    """The items of a list: the fields that select them, their texts, and the work to get those of one fleet."""
-
-    fields: Sequence[str]
-    items_of: ItemsOf
-    work_of: Callable[[FleetState], int]
-
-
-def api_routes(store: StateStore, clock: Clock) -> tuple[web.RouteDef, ...]:
+def api_routes(
+    store: StateStore, clock: Clock, replicas: Replicas = ALONE
+) -> tuple[web.RouteDef, ...]:
     """Return the routes of the JSON API."""
-
-    async def fleets(request: web.Request) -> web.StreamResponse:
-        items_of = partial(fleet_text, is_behind=store.is_behind())
-        return await _list(request, store, clock.now, _Kind(FLEET_FIELDS, items_of, fleet_work))
+    fleets = Topic(
+        "fleets", Items, lambda: partial(fleet_text, is_behind=store.is_behind()), fleet_work
+    )
+    instances = Topic("instances", Items, lambda: _instance_texts, _instance_work, _desired_vms)
+    events = Topic("events", list[EventRow], lambda: event_reader(store.view()))
+    lists = _Lists(store, clock, replicas)
 
     async def fleet(request: web.Request) -> web.Response:
-        view, name = store.view(), request.match_info["name"]
+        view, name = store.view(), request.match_info["fleet"]
         state = view.fleet(name)
         if state is None:
             return fleet_not_found(view, name)
         return json_response(fleet_details(state, view, is_behind=store.is_behind()))
-
-    async def instances(request: web.Request) -> web.StreamResponse:
-        return await _list(
-            request, store, clock.now, _Kind(INSTANCE_FIELDS, _instance_texts, _instance_work)
-        )
-
-    async def events(request: web.Request) -> web.StreamResponse:
-        log, fleet_name = store.view().log, request.query.get("fleet")
-        found = in_slices(log.events if fleet_name is None else log.of(fleet_name), lambda _: 1)
-        groups = ([(Position(), encoded(event_item(event)))] async for event in found)
-        return await send(request, list_text(_head(clock.now), groups, 0), _HEADERS)
 
     async def daemon(request: web.Request) -> web.Response:
         del request
         return json_response(daemon_document(store.view()))
 
     return (
-        web.get("/api/v1/fleets", fleets),
-        web.get("/api/v1/fleets/{name}", fleet),
-        web.get("/api/v1/instances", instances),
-        web.get("/api/v1/events", events),
+        web.get("/api/v1/fleets", partial(lists.items, fleets, FLEET_FIELDS)),
+        web.get("/api/v1/fleets/{fleet}", fleet),
+        web.get("/api/v1/instances", partial(lists.items, instances, INSTANCE_FIELDS)),
+        web.get("/api/v1/events", partial(lists.events, events)),
         web.get("/api/v1/daemon", daemon),
+        *topic_routes(replicas, store, fleets, instances, events),
     )
 
 
-def _head(now: datetime) -> _Object:
-    """The keys of a list besides its items. ``at`` is the daemon's time; clients compute ages from it."""
-    return {"apiVersion": API_VERSION, "kind": "List", "at": time_text(now)}
-
-
-async def _list(
-    request: web.Request, store: StateStore, now: datetime, kind: _Kind
-) -> web.StreamResponse:
-    """Answer with a list. While it is unknown which fleets there are, it has an ``error`` that says so.
+@dataclass(frozen=True, slots=True)
+class _Lists:
+    """Answers with lists. One that may be incomplete has an ``error`` that says why.
 
     The status is 200 and ``items`` is present also then, because programs for earlier versions rely on both.
     """
-    try:
-        query = read_query(request, kind.fields)
-    except BadQueryError as error:
-        return json_response({"error": str(error)}, status=400)
-    head = _head(now) | ({"error": SPECS_NOT_READ} if store.view().is_blank else {})
-    text = list_text(head, selected_items(store, query, kind.items_of, kind.work_of), query.limit)
-    return await send(request, text, _HEADERS)
+
+    store: StateStore
+    clock: Clock
+    replicas: Replicas
+
+    async def items(
+        self, topic: Topic[Items], fields: Sequence[str], request: web.Request
+    ) -> web.StreamResponse:
+        """Answer with the fleets or VMs that a request selects."""
+        try:
+            query = read_query(request, fields)
+        except BadQueryError as error:
+            return json_response({"error": str(error)}, status=400)
+        head = self._head() | ({"error": SPECS_NOT_READ} if self.store.view().is_blank else {})
+        gathering = Gathering(self.replicas, self.store)
+        groups = selected_items(self.store, query, gathering, topic)
+        text = list_text(head, groups, query.limit, partial(_missing, gathering))
+        return await send(request, text, _HEADERS)
+
+    async def events(
+        self, topic: Topic[list[EventRow]], request: web.Request
+    ) -> web.StreamResponse:
+        """Answer with the events of all fleets, or of the one with the label in ``fleet``."""
+        view, label = self.store.view(), request.query.get("fleet")
+        keys = self.replicas.keys_elsewhere(
+            one for one in view.fleets if label in {None, one.label}
+        )
+        gathering = Gathering(self.replicas, self.store)
+        rows = {state.label: found async for state, found in gathering.each(topic, keys)}
+        events = with_rows(view.log.events if label is None else view.log.of(label), rows)
+        found = in_slices(events, lambda _: 1)
+        groups = ([(Position(), encoded(event_item(event)))] async for event in found)
+        text = list_text(self._head(), groups, 0, partial(_missing, gathering))
+        return await send(request, text, _HEADERS)
+
+    def _head(self) -> _Object:
+        """The keys of a list besides its items. ``at`` is the daemon's time; clients compute ages from it."""
+        return {"apiVersion": API_VERSION, "kind": "List", "at": time_text(self.clock.now)}
+
+
+def _missing(gathering: Gathering) -> _Object:
+    found = list(gathering.missing.values())
+    if not found:
+        return {}
+    error = "; ".join(missing_sentences((one.label, one.why) for one in found))
+    return {"error": error, "missing": [one.document() for one in found]}
 
 
 def fleet_work(state: FleetState) -> int:
@@ -132,12 +154,16 @@ def _instance_work(state: FleetState) -> int:
     return 1 + _vms_of(state) // (10 if is_rendered else 1)
 
 
+def _desired_vms(state: FleetState) -> int:
+    return 1 + (state.accepted_spec.fleet.replicas if state.accepted_spec.fleet else 0)
+
+
 def _vms_of(state: FleetState) -> int:
     observed = state.last_plan_report.observed if state.last_plan_report else None
     return len(observed.members) if observed else 0
 
 
-def fleet_text(state: FleetState, *, is_behind: bool) -> list[tuple[str, bytes]]:
+def fleet_text(state: FleetState, *, is_behind: bool) -> Items:
     """Return a fleet as the JSON of a list. It is rendered once for each state."""
     text = state.memo.get("item", lambda: encoded(fleet_item(state)))
     # Rendering all fleets again whenever specs are being read would take seconds.
@@ -146,7 +172,7 @@ def fleet_text(state: FleetState, *, is_behind: bool) -> list[tuple[str, bytes]]
     return [("", text)]
 
 
-def _instance_texts(state: FleetState) -> Iterable[tuple[str, bytes]]:
+def _instance_texts(state: FleetState) -> Items:
     """Return the VMs of a fleet as JSON. They are rendered once for each observation, and kept compressed."""
 
     def render() -> tuple[list[str], bytes]:
@@ -156,9 +182,9 @@ def _instance_texts(state: FleetState) -> Iterable[tuple[str, bytes]]:
 
     report = state.last_plan_report
     if report is None:
-        return ()
+        return []
     names, packed = report.memo.get("instances", render, (state.accepted_spec.fleet, state.label))
-    return zip(names, zlib.decompress(packed).splitlines(), strict=True)
+    return list(zip(names, zlib.decompress(packed).splitlines(), strict=True))
 
 
 def fleet_item(state: FleetState, *, is_behind: bool = False) -> _Object:

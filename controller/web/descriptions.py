@@ -67,7 +67,7 @@ def description_routes(
     """Return the routes of ``describe`` and ``explain``."""
 
     async def describe(request: web.Request) -> web.Response:
-        view, name = store.view(), request.match_info["name"]
+        view, name = store.view(), request.match_info["fleet"]
         state = view.fleet(name)
         if state is None:
             return fleet_not_found(view, name)
@@ -78,7 +78,7 @@ def description_routes(
         )
 
     async def explain(request: web.Request) -> web.Response:
-        view, name = store.view(), request.match_info["name"]
+        view, name = store.view(), request.match_info["fleet"]
         instance = request.query.get("instance", "")
         state = view.fleet(name)
         found = await find_deletions(lookup, view, name, instance)
@@ -91,9 +91,9 @@ def description_routes(
         return json_response({"error": error}, status=404)
 
     return (
-        web.get("/api/v1/fleets/{name}/rollout", partial(_rollout, store, descriptions)),
-        web.get("/api/v1/fleets/{name}/describe", describe),
-        web.get("/api/v1/fleets/{name}/explain", explain),
+        web.get("/api/v1/fleets/{fleet}/rollout", partial(_rollout, store, descriptions)),
+        web.get("/api/v1/fleets/{fleet}/describe", describe),
+        web.get("/api/v1/fleets/{fleet}/explain", explain),
     )
 
 
@@ -135,7 +135,7 @@ def _explanation(
 async def _rollout(
     store: StateStore, descriptions: DescriptionSource, request: web.Request
 ) -> web.Response:
-    view, name = store.view(), request.match_info["name"]
+    view, name = store.view(), request.match_info["fleet"]
     state = view.fleet(name)
     if state is None:
         return fleet_not_found(view, name)

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from controller.formats.views.rollout_picture import RolloutPicture
     from controller.web.fleet_health import FleetHealth
+    from controller.web.other_replicas import Elsewhere
     from controller.web.svg import Picture
     from controller.web.zone_cells import Lane
 
@@ -126,9 +127,13 @@ class FleetRow:
         return quote(self.state.label, safe="")
 
 
-def fleet_rows(view: StateSnapshot) -> list[FleetRow]:
+def fleet_rows(view: StateSnapshot, elsewhere: Elsewhere | None = None) -> list[FleetRow]:
     """Return all fleets, sorted by severity, then by name."""
-    rows = [FleetRow(state, health_in(state)) for state in view.fleets]
+    others = elsewhere.summaries if elsewhere else {}
+    rows = [
+        FleetRow(state, others[state.key].health if state.key in others else health_in(state))
+        for state in view.fleets
+    ]
     return sorted(rows, key=lambda row: row.health.level)
 
 

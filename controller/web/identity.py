@@ -50,7 +50,7 @@ class Access:
 
         Raises ``NotAllowedError``.
         """
-        if not (self.header and values and self._is_proxy(peer)):
+        if not (self.header and values and self.is_proxy(peer)):
             return None
         # A proxy that adds its header to that of the client sends two, or a list.
         name = values[0].strip()
@@ -60,7 +60,8 @@ class Access:
             raise NotAllowedError(f"{name} is not among the users who may act")
         return Person(name, f"header {self.header}")
 
-    def _is_proxy(self, peer: str | None) -> bool:
+    def is_proxy(self, peer: str | None) -> bool:
+        """Whether a connection from this address is that of a trusted proxy."""
         try:
             address = ip_address(peer or "")
         except ValueError:

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from controller.formats.redact import redact
 from controller.web.list_query import token_of
-from controller.web.slices import in_slices
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterable
+    from collections.abc import AsyncIterator, Callable
 
-    from controller.engine.daemon.state_store import FleetState, StateStore
+    from controller.engine.daemon.state_store import StateStore
+    from controller.web.gathering import Gathering, Topic
     from controller.web.list_query import ListQuery, Position
     from providers.base import Document
 
-    ItemsOf: TypeAlias = Callable[[FleetState], Iterable[tuple[str, bytes]]]
-    """Returns the items of a fleet as JSON, each with the name of its VM or an empty text, sorted by name."""
+Items: TypeAlias = list[tuple[str, bytes]]
+"""The items of a fleet as JSON, each with the name of its VM or an empty text, sorted by name."""
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False)
 
@@ -28,21 +28,27 @@ def encoded(document: Document) -> bytes:
 
 
 async def selected_items(
-    store: StateStore, query: ListQuery, items_of: ItemsOf, work_of: Callable[[FleetState], int]
+    store: StateStore, query: ListQuery, gathering: Gathering, topic: Topic[Items]
 ) -> AsyncIterator[list[tuple[Position, bytes]]]:
-    """Yield the items that a query selects, fleet by fleet. ``work_of`` is as for ``in_slices``."""
+    """Yield the items that a query selects, fleet by fleet."""
     # Only keys are kept, so that a slow client does not keep old observations in memory.
     keys = [state.key for state in store.view().fleets if query.selects_fleet(state)]
-    async for state in in_slices(filter(None, map(store.fleet, keys)), work_of):
+    async for state, texts in gathering.each(topic, keys):
         name, key = state.name, state.key
-        items = [((name, key, instance), text) for instance, text in items_of(state)]
+        items = [((name, key, instance), text) for instance, text in texts]
         yield [item for item in items if query.selects_item(*item)]
 
 
 async def list_text(
-    head: Document, groups: AsyncIterator[list[tuple[Position, bytes]]], limit: int
+    head: Document,
+    groups: AsyncIterator[list[tuple[Position, bytes]]],
+    limit: int,
+    tail: Callable[[], Document],
 ) -> AsyncIterator[bytes]:
-    """Yield the pieces of a list with the keys of ``head`` and at most ``limit`` items; 0 means all."""
+    """Yield the pieces of a list with the keys of ``head`` and at most ``limit`` items; 0 means all.
+
+    ``tail`` returns the keys that are known only after the items.
+    """
     yield encoded(head).removesuffix(b"}") + b', "items": ['
     count, last, metadata = 0, tuple[str, ...](), {}
     async for group in groups:
@@ -53,5 +59,7 @@ async def list_text(
         if len(taken) < len(group):
             metadata["continue"] = token_of(last)
             break
+    more = tail()
+    yield b"], " + encoded(more)[1:-1] if more else b"]"
     # The token is not redacted: it contains only names, and may look like a secret.
-    yield f'], "metadata": {json.dumps(metadata)}}}\n'.encode() if limit else b"]}\n"
+    yield f', "metadata": {json.dumps(metadata)}}}\n'.encode() if limit else b"}\n"

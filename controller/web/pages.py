@@ -27,6 +27,7 @@ from controller.formats.views.instance_facts import (
     instances_of,
     replacement_words,
 )
+from controller.formats.views.missing_fleets import missing_sentences
 from controller.formats.views.phrases import UNMANAGED, place_of
 from controller.formats.views.plan_rows import (
     PlanView,
@@ -40,11 +41,13 @@ from controller.web import svg
 from controller.web import wave_page as waves_page
 from controller.web.action_offers import Offers
 from controller.web.api import fleet_view_of
+from controller.web.event_rows import with_rows
 from controller.web.fleet_cards import card_of, fleet_rows, headline, observed_fleet_of
 from controller.web.fleet_health import SYMBOLS
 from controller.web.fleet_pages import matches, select_page
+from controller.web.other_replicas import NOWHERE, RenderedCard
 from controller.web.scaling_section import section_values
-from controller.web.zone_cells import LABELS, kinds_in
+from controller.web.zone_cells import LABELS, CellKind, kinds_in
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -54,13 +57,14 @@ if TYPE_CHECKING:
     from controller.core.audit.deletions import Deletion
     from controller.core.model.conditions import Condition
     from controller.core.model.steps import Plan
+    from controller.core.model.waves import Policy
     from controller.core.status.event_log import LoggedEvent
-    from controller.engine.daemon.state_store import StateSnapshot
+    from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.instance_facts import InstanceFacts
     from controller.formats.views.plan_rows import Row
     from controller.web.fleet_cards import FleetCard
-    from controller.web.zone_cells import CellKind
+    from controller.web.other_replicas import Elsewhere
 
 MAX_EVENTS, MAX_EVENTS_ON_INDEX = 50, 15
 """Events shown on the page of a fleet or VM, and on the start page."""
@@ -89,9 +93,15 @@ _TEMPLATES = {
 
 
 class Pages:
-    """Renders pages. ``pace`` is the number of seconds that pass in the region in one second of real time."""
+    """Renders pages. ``pace`` is the number of seconds that pass in the region in one second of real time.
 
-    def __init__(self, pace: float = 1.0, offers: Offers | None = None) -> None:
+    ``waves`` are those of the config file, which a daemon without fleets of its own cannot tell from its passes.
+    """
+
+    def __init__(
+        self, pace: float = 1.0, offers: Offers | None = None, waves: Policy | None = None
+    ) -> None:
+        self._waves = waves
         self._offers = offers or Offers()
         self._pace = pace
 
@@ -131,18 +141,28 @@ class Pages:
 
     def compile_templates(self) -> None:
         """Compile the templates of the start page, which takes longer than rendering it. It may be called in a thread."""
-        for name in ("base", "index", "parts", "actions", "history", "rollout"):
+        for name in ("base", "index", "card", "parts", "actions", "history", "rollout"):
             self._templates.get_template(f"{name}.html")
 
     def index(
-        self, view: StateSnapshot, now: datetime, query: str = "", status: str = "", page: int = 1
+        self,
+        view: StateSnapshot,
+        now: datetime,
+        query: str = "",
+        status: str = "",
+        page: int = 1,
+        *,
+        elsewhere: Elsewhere = NOWHERE,
     ) -> str:
         """Return a page of the fleets that match ``query`` and have this status; empty texts select all."""
-        rows = fleet_rows(view)
+        rows = fleet_rows(view, elsewhere)
         shown = select_page(rows, query, status, page)
-        cards = [card_of(row.state) for row in shown.rows]
+        cards = [
+            elsewhere.cards.get(row.state.key) or self.card(row.state, now) for row in shown.rows
+        ]
         problems = [row for row in rows if row.health.level.is_problem]
-        events = view.log.events
+        others = ((one.label, elsewhere.summaries.get(one.key)) for one in view.fleets)
+        events = with_rows(view.log.events, {label: one.events for label, one in others if one})
         return self._render(
             "index.html",
             view,
@@ -152,17 +172,27 @@ class Pages:
             level=rows[0].health.level.name.lower() if rows else "unknown",
             cards=cards,
             page=shown,
-            kinds=_legend(cards),
+            kinds=[kind for kind in CellKind if any(kind in card.kinds for card in cards)],
             problems=problems[:MAX_PROBLEM_LINKS],
             more_problems=len(problems[MAX_PROBLEM_LINKS:]),
             events=_newest(events, MAX_EVENTS_ON_INDEX),
             all_events=len(events),
-            change=waves_page.summary(view, now),
+            change=waves_page.summary(view, now, elsewhere),
+            missing=_missing(elsewhere),
         )
 
-    def rollouts(self, view: StateSnapshot, now: datetime) -> str:
+    def card(self, state: FleetState, now: datetime) -> RenderedCard:
+        """Return the card of a fleet for the start page, also for that of another daemon."""
+        card = card_of(state)
+        html = self._templates.get_template("card.html").render(card=card, now=now, root="./")
+        return RenderedCard(html, kinds_in(card.lanes))
+
+    def rollouts(self, view: StateSnapshot, now: datetime, elsewhere: Elsewhere = NOWHERE) -> str:
         """Return the page of the changes that are on their way through the fleets."""
-        return self._render("waves.html", view, now, root="./", **waves_page.page_values(view, now))
+        values = waves_page.page_values(view, now, elsewhere, self._waves)
+        return self._render(
+            "waves.html", view, now, root="./", missing=_missing(elsewhere), **values
+        )
 
     def fleet(self, view: StateSnapshot, now: datetime, name: str, query: str = "") -> str:
         """Return the page of a fleet; ``query`` filters its VMs. Raises ``NoSuchPageError``."""
@@ -179,7 +209,7 @@ class Pages:
             root="../",
             title=f"{card.label}: {card.health.status}",
             card=card,
-            kinds=_legend([card]),
+            kinds=kinds_in(card.lanes),
             planned=[row for row in rows if not _is_accepted(row, card)],
             continues=plan is not None and has_later_changes(plan),
             accepted=[row for row in rows if _is_accepted(row, card)],
@@ -266,10 +296,12 @@ class Pages:
             ),
         )
 
-    def missing(self, view: StateSnapshot, now: datetime, why: str, depth: int = 0) -> str:
-        """Return the page for an unknown address, which is ``depth`` levels below the start page."""
+    def missing(
+        self, view: StateSnapshot, now: datetime, why: str, depth: int = 0, title: str = "Not found"
+    ) -> str:
+        """Return the page for an address without content, which is ``depth`` levels below the start page."""
         root = "../" * depth
-        return self._render("missing.html", view, now, root=root, title="Not found", why=why)
+        return self._render("missing.html", view, now, root=root, title=title, why=why)
 
     def action(self, template: str, view: StateSnapshot, now: datetime, **values: object) -> str:
         """Return a page of an action."""
@@ -354,8 +386,8 @@ def _is_shown(condition: Condition, card: FleetCard) -> bool:
     return frozen or condition.message in card.health.message
 
 
-def _legend(cards: Sequence[FleetCard]) -> tuple[CellKind, ...]:
-    return kinds_in(lane for card in cards for lane in card.lanes)
+def _missing(elsewhere: Elsewhere) -> list[str]:
+    return missing_sentences((one.label, one.why) for one in elsewhere.missing)
 
 
 def _instance_matches(one: InstanceFacts, query: str) -> bool:

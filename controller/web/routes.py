@@ -8,14 +8,18 @@ from typing import TYPE_CHECKING
 from controller.web.action_pages import ActionPages
 from controller.web.api import api_routes
 from controller.web.descriptions import description_routes
+from controller.web.forwarding import Forwarding
 from controller.web.health import health_routes
 from controller.web.metrics import metrics_routes
+from controller.web.replicas import ALONE
 from controller.web.status_pages import StatusPages
 from providers.moved import forward
 
 if TYPE_CHECKING:
     from aiohttp import web
+    from aiohttp.typedefs import Middleware
 
+    from controller.core.model.waves import Policy
     from controller.engine.audit.deletion_lookup import DeletionLookup
     from controller.engine.daemon.liveness import Liveness
     from controller.engine.daemon.state_store import StateStore
@@ -24,6 +28,7 @@ if TYPE_CHECKING:
     from controller.web.action_pages import ActionSetup
     from controller.web.descriptions import DescriptionSource
     from controller.web.metrics import Metrics
+    from controller.web.replicas import Replicas
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +46,28 @@ class ServerContext:
     deletions: DeletionLookup | None = None
     offers: Offers | None = None
     actions: ActionSetup | None = None
+    replicas: Replicas = ALONE
+    waves: Policy | None = None
 
 
 def pages_of(context: ServerContext) -> StatusPages:
     """Return the status page of a daemon."""
     clocks = context.clock, context.monotonic_clock
-    return StatusPages(context.store, *clocks, context.pace, context.deletions, context.offers)
+    return StatusPages(
+        context.store,
+        *clocks,
+        context.pace,
+        context.deletions,
+        context.offers,
+        replicas=context.replicas,
+        waves=context.waves,
+    )
+
+
+def middlewares_of(context: ServerContext, pages: StatusPages) -> tuple[Middleware, ...]:
+    """Return what requests pass before their handler."""
+    access = context.actions.access if context.actions else None
+    return (Forwarding(context.replicas, context.store, pages.no_answer, access).middleware(),)
 
 
 def routes_of(
@@ -60,7 +81,7 @@ def routes_of(
     pages = pages or pages_of(context)
     return (
         *health_routes(store, context.liveness),
-        *api_routes(store, clock),
+        *api_routes(store, clock, context.replicas),
         *description_routes(store, clock, descriptions, context.deletions),
         *metrics_routes(metrics),
         *pages.routes(),

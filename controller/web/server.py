@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
     from typing import TypeAlias
 
+    from aiohttp.typedefs import Middleware
+
     _Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 SECURITY_HEADERS = {
@@ -45,11 +47,12 @@ _COMPRESSED_TYPES = frozenset({"application/json", "text/plain"})
 
 @dataclass(frozen=True, slots=True)
 class ServerSettings:
-    """Whom the server answers, and how many connections it keeps open."""
+    """Whom the server answers, how many connections it keeps open, and what requests pass before their handler."""
 
     hosts: AllowedHosts = field(default_factory=AllowedHosts)
     max_connections: int = MAX_CONNECTIONS
     idle_seconds: float = IDLE_SECONDS
+    middlewares: tuple[Middleware, ...] = ()
 
 
 class StatusServer:
@@ -75,7 +78,7 @@ class StatusServer:
         settings = settings or ServerSettings()
         connections = _Connections(settings.max_connections)
         runner = web.AppRunner(
-            application(routes, settings.hosts, connections.track),
+            application(routes, settings.hosts, connections.track, settings.middlewares),
             access_log=None,
             handle_signals=False,
             shutdown_timeout=_SHUTDOWN_SECONDS,
@@ -142,6 +145,7 @@ def application(
     routes: Iterable[web.RouteDef],
     hosts: AllowedHosts | None = None,
     track: Callable[[_Handler], _Handler] = _untracked,
+    middlewares: Iterable[Middleware] = (),
 ) -> web.Application:
     """Return an aiohttp application with these routes. ``track`` wraps the handler of each request."""
     allowed = hosts or AllowedHosts()
@@ -153,7 +157,7 @@ def application(
             raise web.HTTPMisdirectedRequest(text=f"{refusal(host)}\n")
         return await track(handler)(request)
 
-    app = web.Application(client_max_size=0, middlewares=[_with_headers, answer])
+    app = web.Application(client_max_size=0, middlewares=[_with_headers, answer, *middlewares])
     app.add_routes(routes)
     return app
 

@@ -15,22 +15,32 @@ from aiohttp import web
 
 from controller.web.descriptions import find_deletions
 from controller.web.encoding import accepts_gzip
+from controller.web.fleet_cards import fleet_rows
+from controller.web.fleet_pages import select_page
+from controller.web.other_replicas import OtherReplicas
 from controller.web.pages import NoSuchPageError, Pages
+from controller.web.replicas import ALONE
 from controller.web.view_cache import SharedView
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from controller.core.model.waves import Policy
     from controller.engine.audit.deletion_lookup import DeletionLookup
     from controller.engine.daemon.state_store import StateSnapshot, StateStore
     from controller.engine.system.clock import Clock, MonotonicClock
     from controller.web.action_offers import Offers
+    from controller.web.other_replicas import Elsewhere
+    from controller.web.replicas import Replicas
 
 MAX_STREAMS = 64
 """Open event streams. Further pages work, but have to be reloaded by hand."""
 
 KEEPALIVE_SECONDS = 15.0
 """Interval between comments on an idle stream, which keep proxies from closing it."""
+
+POLL_SECONDS = 2.0
+"""With several daemons, pages are loaded again this often: a stream does not know the changes at the others."""
 
 _TYPES = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 _MAX_QUERY_LENGTH = 200
@@ -55,7 +65,7 @@ class StatusPages:
     real time. ``pace`` is the number of seconds that pass on ``clock`` in one second of real time.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 -- all but three are optional
         self,
         store: StateStore,
         clock: Clock,
@@ -63,12 +73,19 @@ class StatusPages:
         pace: float = 1.0,
         deletions: DeletionLookup | None = None,
         offers: Offers | None = None,
+        *,
+        replicas: Replicas = ALONE,
+        waves: Policy | None = None,
     ) -> None:
         self._deletions = deletions
         self._shared = SharedView(store, monotonic_clock)
         self._monotonic_clock = monotonic_clock
         self._clock = clock
-        self._pages = Pages(pace, offers)
+        self._pages = Pages(pace, offers, waves)
+        self._is_polled = replicas.are_shared
+        self._others = OtherReplicas(
+            replicas, store, monotonic_clock, lambda state: self._pages.card(state, clock.now)
+        )
         self._static = {
             file.name: file.read_bytes()
             for file in files("controller.web").joinpath("static").iterdir()
@@ -83,15 +100,20 @@ class StatusPages:
         return (
             web.get("/", self._index),
             web.get("/rollouts", self._rollouts),
-            web.get("/fleets/{name}", self._fleet),
-            web.get("/fleets/{name}/{instance}", self._instance),
+            web.get("/fleets/{fleet}", self._fleet),
+            web.get("/fleets/{fleet}/{instance}", self._instance),
             web.get("/static/{name}", self._file),
             web.get("/events", self._stream),
+            *self._others.routes(),
         )
 
     def render(self, template: str, /, **values: object) -> str:
         """Return a page of an action. It is for one person, and is not kept."""
         return self._pages.action(template, self._shared.view, self._clock.now, **values)
+
+    def no_answer(self, request: web.Request, why: str) -> web.Response:
+        """Return the page which says that no daemon answers for a fleet."""
+        return self._error(request, 503, "No answer", why)
 
     async def prepare(self) -> None:
         """Compile the templates of the start page, unless that was done. Other tasks run meanwhile."""
@@ -103,10 +125,19 @@ class StatusPages:
     async def _index(self, request: web.Request) -> web.Response:
         await self.prepare()
         query, status, page = _query(request), _query(request, "status"), _page_number(request)
+        view = self._shared.view
+
+        def shown(elsewhere: Elsewhere) -> list[str]:
+            rows = select_page(fleet_rows(view, elsewhere), query, status, page).rows
+            return [row.state.key for row in rows]
+
+        others = await self._others.read(shown)
         response = self._page(
             request,
             ("/", query, status, str(page)),
-            lambda view: self._pages.index(view, self._clock.now, query, status, page),
+            lambda _: self._pages.index(
+                view, self._clock.now, query, status, page, elsewhere=others
+            ),
         )
         if self._shared.view.is_blank:
             # Monitoring must not take a page without fleets for one without problems.
@@ -114,12 +145,15 @@ class StatusPages:
         return response
 
     async def _rollouts(self, request: web.Request) -> web.Response:
+        others = await self._others.read()
         return self._page(
-            request, ("/rollouts",), lambda view: self._pages.rollouts(view, self._clock.now)
+            request,
+            ("/rollouts",),
+            lambda view: self._pages.rollouts(view, self._clock.now, others),
         )
 
     async def _fleet(self, request: web.Request) -> web.Response:
-        name, query = request.match_info["name"], _query(request)
+        name, query = request.match_info["fleet"], _query(request)
         return self._page(
             request,
             ("/fleets", name, query),
@@ -127,7 +161,7 @@ class StatusPages:
         )
 
     async def _instance(self, request: web.Request) -> web.Response:
-        name, instance = request.match_info["name"], request.match_info["instance"]
+        name, instance = request.match_info["fleet"], request.match_info["instance"]
         found = await find_deletions(self._deletions, self._shared.view, name, instance)
         return self._page(
             request,
@@ -164,11 +198,16 @@ class StatusPages:
         # The page may be older than its stream, so the current version is sent first.
         version = self._shared.view.version
         await stream.write(f"event: changed\ndata: {version}\n\n".encode())
+        seconds, when_idle = (
+            (POLL_SECONDS, b"event: changed\ndata: elsewhere\n\n")
+            if self._is_polled
+            else (KEEPALIVE_SECONDS, b": keepalive\n\n")
+        )
         while not self._shared.stopping:
             try:
-                view = await asyncio.wait_for(self._shared.changed(version), KEEPALIVE_SECONDS)
+                view = await asyncio.wait_for(self._shared.changed(version), seconds)
             except TimeoutError:
-                await stream.write(b": keepalive\n\n")
+                await stream.write(when_idle)
                 continue
             version = view.version
             await stream.write(f"event: changed\ndata: {version}\n\n".encode())
@@ -195,10 +234,13 @@ class StatusPages:
         return response
 
     def _not_found(self, request: web.Request, why: str) -> web.Response:
+        return self._error(request, 404, "Not found", why)
+
+    def _error(self, request: web.Request, status: int, title: str, why: str) -> web.Response:
         # A slash that is part of a name is encoded in the raw path.
         depth = request.rel_url.raw_path.count("/") - 1
-        text = self._pages.missing(self._shared.view, self._clock.now, why, depth)
-        return _html_response(text.encode(), 404)
+        text = self._pages.missing(self._shared.view, self._clock.now, why, depth, title)
+        return _html_response(text.encode(), status)
 
 
 def _html_response(body: bytes, status: int = 200) -> web.Response:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING
@@ -14,11 +14,12 @@ from urllib.parse import quote
 from controller.core.model import tag_values
 from controller.core.model.tags import WAVE
 from controller.core.model.waves import Policy
+from controller.core.rollout.rollout_notes import describe
 from controller.core.rollout.wave_record import parse_record
+from controller.formats.redact import redact_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
-    from datetime import datetime
 
     from controller.core.model.disruptions import PoolRollout
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
@@ -42,13 +43,18 @@ _URGENCY = (Stage.FAILED, Stage.PAUSED, Stage.ROLLING, Stage.WAITING, Stage.DONE
 
 @dataclass(frozen=True, slots=True)
 class FleetChange:
-    """One change in one fleet. ``rollout`` is that of the pool which has come least far."""
+    """One change in one fleet.
+
+    ``progress`` describes the rollout of the pool that has come least far, and ``waits`` says why it waits ``until`` a time.
+    """
 
     change: str
     label: str
     wave: int
     stage: Stage
-    rollout: PoolRollout
+    progress: str
+    waits: str
+    until: datetime | None
     done_at: datetime | None
 
     @property
@@ -81,8 +87,8 @@ class WaveRow:
     def next_fleet(self) -> FleetChange | None:
         """A waiting fleet whose reason most of the others have too, apart from the numbers in it."""
         waiting = [one for one in self.fleets if one.stage is Stage.WAITING]
-        kinds = Counter(one.rollout.waits[:12] for one in waiting)
-        return max(waiting, key=lambda one: kinds[one.rollout.waits[:12]], default=None)
+        kinds = Counter(one.waits[:12] for one in waiting)
+        return max(waiting, key=lambda one: kinds[one.waits[:12]], default=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,19 +138,22 @@ def policy_of(view: StateSnapshot) -> Policy:
     return next(found, Policy())
 
 
-def changes_of(view: StateSnapshot, now: datetime) -> list[Change]:
+def changes_of(changes: Iterable[FleetChange], policy: Policy, now: datetime) -> list[Change]:
     """Return the changes that are not complete or have just ended, those with most fleets left first."""
     by_change: defaultdict[str, list[FleetChange]] = defaultdict(list)
-    for state in view.fleets:
-        for one in state.memo.get("changes", partial(_of_fleet, state)):
-            by_change[one.change].append(one)
+    for one in changes:
+        by_change[one.change].append(one)
     together: dict[tuple[str, ...], list[str]] = {}
     for text, fleets in by_change.items():
         if any(_is_current(one, now) for one in fleets):
             together.setdefault(tuple(one.label for one in fleets), []).append(text)
-    policy = policy_of(view) if together else Policy()
     found = (Change(tuple(parts), by_change[parts[0]], policy) for parts in together.values())
     return sorted(found, key=lambda one: (one.done - len(one.fleets), one.parts))
+
+
+def changes_in(state: FleetState) -> tuple[FleetChange, ...]:
+    """Return the changes of one fleet. They are computed once for each state."""
+    return state.memo.get("changes", partial(_of_fleet, state))
 
 
 def _is_current(one: FleetChange, now: datetime) -> bool:
@@ -161,9 +170,11 @@ def _of_fleet(state: FleetState) -> tuple[FleetChange, ...]:
     record = parse_record(tag_values.read(observed, WAVE), observed.observed_at)
     started = (one for one in report.plan.rollouts if not one.idle)
     for rollout in sorted(started, key=lambda one: -_URGENCY.index(_stage(one))):
-        for text in _texts(rollout):
+        progress = redact_text(describe(rollout).removeprefix("rollout").lstrip(": "))
+        facts = _stage(rollout), progress, redact_text(rollout.waits), rollout.until
+        for text in map(redact_text, _texts(rollout)):
             done_at = record.done_at if record else None
-            found[text] = FleetChange(text, state.label, wave, _stage(rollout), rollout, done_at)
+            found[text] = FleetChange(text, state.label, wave, *facts, done_at)
     return tuple(found.values())
 
 

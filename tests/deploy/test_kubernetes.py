@@ -126,11 +126,27 @@ def test_base_works_without_persistent_volumes() -> None:
 def test_dns_caches_can_be_reached() -> None:
     """The network policy allows DNS at the link-local addresses of caches on the node, and nothing else there."""
     [policy] = of_kind("NetworkPolicy", "configmap")
-    dns, https = policy["spec"]["egress"]
+    dns, https, _ = policy["spec"]["egress"]
     blocks = {one["ipBlock"]["cidr"] for one in dns["to"] if "ipBlock" in one}
     assert blocks == {"169.254.20.10/32", "169.254.10.0/24"}
     assert {one["port"] for one in dns["ports"]} == {53}
     assert https["to"][0]["ipBlock"]["except"] == ["169.254.0.0/16"]
+
+
+@pytest.mark.parametrize("overlay", ["configmap", "git-sync"])
+def test_replicas_reach_each_other(overlay: str) -> None:
+    """Each pod advertises its own address, and the network policy lets pods connect to that of another."""
+    [deployment] = of_kind("Deployment", overlay)
+    pod = deployment["spec"]["template"]
+    [container] = [one for one in pod["spec"]["containers"] if one["name"] == "evenkeel"]
+    own = {"fieldRef": {"fieldPath": "status.podIP"}}
+    assert {"name": "EVENKEEL_ADVERTISE_ADDRESS", "valueFrom": own} in container["env"]
+    peers = {"podSelector": deployment["spec"]["selector"]}
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        policies = (one["spec"] for one in of_kind("NetworkPolicy", overlay))
+        rules = [rule for one in policies for rule in one.get(direction, ())]
+        [rule] = [one for one in rules if peers in one.get(side, ())]
+        assert rule["ports"] == [{"protocol": "TCP", "port": "http"}]
 
 
 def test_service_variables_are_no_settings() -> None:

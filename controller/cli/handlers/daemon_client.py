@@ -27,7 +27,7 @@ PAGE_ITEMS = 2000
 _HEADERS = {"Accept": "application/json, text/plain", "Accept-Encoding": "gzip"}
 _MAX_REASON_BYTES = 1000
 _MAX_NAMES = 20
-_OK, _NOT_FOUND, _WRONG_HOST = 200, 404, 421
+_OK, _NOT_FOUND, _WRONG_HOST, _NO_ANSWER = 200, 404, 421, 503
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,11 +37,11 @@ class Server:
     url: str
 
     def listing(self, kind: str, **filters: str | Sequence[str]) -> Item:
-        """Get all fleets, instances or events: ``{apiVersion, kind: List, at, items}``."""
-        first, *others = self.pages(kind, **filters)
-        return {
-            **first,
-            "items": [one for page in (first, *others) for one in objects(page["items"])],
+        """Get all fleets, instances or events: ``{apiVersion, kind: List, at, items, missing}``."""
+        pages = list(self.pages(kind, **filters))
+        return pages[0] | {
+            key: [one for page in pages for one in objects(page.get(key))]
+            for key in ("items", "missing")
         }
 
     def pages(self, kind: str, **filters: str | Sequence[str]) -> Iterator[Item]:
@@ -63,7 +63,7 @@ class Server:
         found = self.document(f"/api/v1/{kind}", **query)
         if not isinstance(found.get("items"), list):
             raise self._unexpected("the response is not a list")
-        if "error" in found:
+        if "error" in found and "missing" not in found:
             # The daemon has just started, and does not know its fleets yet.
             raise CommandError(f"{self.url}: {found['error']}", code=Exit.THROTTLED)
         return found
@@ -92,6 +92,8 @@ class Server:
             return body
         if status == _NOT_FOUND and content_type == "application/json":
             raise CommandError(_error_in(body), hint=self._known_fleets())
+        if status == _NO_ANSWER and content_type == "application/json":
+            raise CommandError(legible(_error_in(body)), code=Exit.THROTTLED)
         if status == _WRONG_HOST and content_type == "text/plain":
             reason = legible(body[:_MAX_REASON_BYTES].decode("utf-8", errors="replace").strip())
             raise CommandError(f"{self.url}: {reason}", code=Exit.UNREACHABLE)
@@ -158,6 +160,12 @@ def known_fleets(fleets: Sequence[Item]) -> str:
     names = [str(one.get("label", one.get("name"))) for one in fleets[:_MAX_NAMES]]
     more = f", and {len(fleets) - len(names)} more" if len(fleets) > len(names) else ""
     return f"known fleets: {', '.join(names)}{more}" if names else "the daemon has no fleets"
+
+
+def missing_in(listing: Item) -> dict[str, str]:
+    """Return the fleets of a list for which no daemon has answered, by label, each with the reason."""
+    found = objects(listing.get("missing"))
+    return {str(one.get("fleet")): legible(str(one.get("why"))) for one in found}
 
 
 def is_simulated(url: str) -> bool:

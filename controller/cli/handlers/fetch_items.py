@@ -6,15 +6,17 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from controller.cli.handlers.daemon_client import Server, known_fleets, objects
+from controller.cli.handlers.daemon_client import Server, known_fleets, missing_in, objects
 from controller.cli.handlers.observe_fleets import observe_fleets
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.core.acceptance.selector import Selector
 from controller.engine.system.clock import WallClock
+from controller.formats.views.missing_fleets import missing_sentences
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Container, Iterator, Mapping, Sequence
     from pathlib import Path
 
     from controller.cli.options.definitions import ProviderOptions
@@ -41,11 +43,20 @@ class ViewRequest:
 
 @dataclass(frozen=True, slots=True)
 class ViewResult:
-    """The fetched items. ``now`` is the time of the observation, ``code`` the exit code."""
+    """The fetched items. ``now`` is the time of the observation, ``code`` the exit code.
+
+    ``missing`` are the fleets for which no daemon has answered, by label, each with the reason.
+    """
 
     items: tuple[Item, ...]
     now: datetime
     code: Exit = Exit.DONE
+    missing: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def gaps(self) -> list[str]:
+        """Sentences that name the missing fleets."""
+        return missing_sentences(self.missing.items())
 
 
 def fetch_items(request: ViewRequest, printer: Printer) -> ViewResult:
@@ -84,7 +95,9 @@ def _from_provider(request: ViewRequest, printer: Printer) -> ViewResult:
 
 def _from_daemon(request: ViewRequest, url: str) -> ViewResult:
     pages = list(fetch_pages(request, url))
-    return ViewResult(tuple(item for page in pages for item in page.items), pages[0].now)
+    items = tuple(item for page in pages for item in page.items)
+    missing = {label: why for page in pages for label, why in page.missing.items()}
+    return ViewResult(items, pages[0].now, missing=missing)
 
 
 def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
@@ -97,16 +110,23 @@ def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
             # The error names all fleets.
             found = server.listing("fleets")
         selected = _selected(objects(found["items"]), request)
-        if request.kind == "fleets":
-            yield ViewResult(tuple(selected), _time(found.get("at")))
-            return
         # Events from before another fleet got the same name have it without the group.
         names = {name for one in selected for name in (one.get("label"), one.get("name"))}
+        if request.kind == "fleets":
+            yield _result(selected, found, set(map(name_of, selected)))
+            return
     for page in server.pages(request.kind, **(filters if request.kind == "instances" else {})):
         items = [
             one for one in objects(page["items"]) if names is None or one.get("fleet") in names
         ]
-        yield ViewResult(tuple(items), _time(page.get("at")))
+        yield _result(items, page, names)
+
+
+def _result(items: Sequence[Item], listing: Item, labels: Container[str] | None) -> ViewResult:
+    """Return the items of a list with those of its missing fleets that were asked for; ``labels`` None: all."""
+    missing = missing_in(listing).items()
+    asked = {label: why for label, why in missing if labels is None or label in labels}
+    return ViewResult(tuple(items), _time(listing.get("at")), missing=asked)
 
 
 def _filters(request: ViewRequest) -> dict[str, str | Sequence[str]]:

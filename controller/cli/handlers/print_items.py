@@ -13,7 +13,7 @@ from controller.formats.redact import redact
 from controller.formats.text import without_controls
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.cli.handlers.fetch_items import ViewResult
@@ -52,10 +52,10 @@ def print_items(kind: str, result: ViewResult, printing: PrintOptions, printer: 
     items = in_order(result.items, printing.sort_by)
     if not printing.is_table:
         print_document(listing(items), printing, printer)
-    elif not items:
-        printer.message(f"no {kind} found")
-    else:
+    elif items:
         printer.data("\n".join(lines_of(kind, items, result.now, printing, printer)))
+    elif not result.missing:
+        printer.message(f"no {kind} found")
 
 
 def print_document(document: Item, printing: PrintOptions, printer: Printer) -> None:
@@ -88,11 +88,15 @@ def lines_of(
 
 def print_pages(
     kind: str, pages: Iterable[ViewResult], printing: PrintOptions, printer: Printer
-) -> None:
-    """Print a table while its pages arrive. As in kubectl, a later page can widen a column."""
+) -> Mapping[str, str]:
+    """Print a table while its pages arrive, and return the missing fleets. As in kubectl, a later page can widen a column."""
+    missing: dict[str, str] = {}
     header: tuple[str, ...] | None = None
     widths: list[int] = []
-    for page in (page for page in pages if page.items):
+    for page in pages:
+        missing |= page.missing
+        if not page.items:
+            continue
         rows = _rows(kind, page.items, page.now, printing.form)
         is_new = rows[0] != header
         header = rows[0]
@@ -100,8 +104,9 @@ def print_pages(
         widths = needed if is_new else list(map(max, needed, widths))
         lines = print_columns(rows, width=printer.out.table_width, at_least=widths)
         printer.data("\n".join(lines if is_new and printing.headers else lines[1:]))
-    if header is None:
+    if header is None and not missing:
         printer.message(f"no {kind} found")
+    return missing
 
 
 def _rows(kind: str, items: Sequence[Item], now: datetime, form: Form) -> list[tuple[str, ...]]:

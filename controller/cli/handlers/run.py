@@ -19,6 +19,7 @@ from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.handlers.receivers import check_urls, start_notifications
 from controller.cli.handlers.rollout_status import status_of
+from controller.cli.options.advertised_address import advertised_url
 from controller.cli.options.definitions import DEFAULT_STATE
 from controller.cli.output.daemon_text import DaemonDescriptions
 from controller.cli.output.exit_codes import CommandError, Exit
@@ -29,6 +30,7 @@ from controller.engine.daemon.daemon import WORKERS
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.daemon.service import Service, ServiceSettings, version_of_this
 from controller.engine.daemon.summary_watch import ProviderWatch
+from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.metric_sources.sampler import MetricSettings
 from controller.engine.metric_sources.spec_check import check_metrics
 from controller.engine.middleware.call_counts import MeteringMiddleware
@@ -47,6 +49,7 @@ from controller.engine.spot_notices.nonces import Nonces
 from controller.engine.system.clock import WallClock
 from controller.engine.system.heap import limit_heaps, short_pauses
 from controller.engine.system.log_stream import without_blocking
+from controller.engine.system.passwords import new_password
 from controller.engine.system.state_directory import (
     AUDIT_FILE,
     StateDirectoryError,
@@ -59,12 +62,13 @@ from controller.formats.views.phrases import moment
 from controller.sources.allowed_groups import RestrictedSource
 from controller.web.action_offers import Offers
 from controller.web.action_pages import ActionSetup
-from controller.web.allowed_hosts import ANY, AllowedHosts
+from controller.web.allowed_hosts import ANY, AllowedHosts, host_of
 from controller.web.api import fleet_text, fleet_work
 from controller.web.fleet_cards import card_of, fleet_rows, health_in
 from controller.web.fleet_pages import PAGE_FLEETS
 from controller.web.metrics import Metrics, MetricsSnapshot
-from controller.web.routes import ServerContext, pages_of, routes_of
+from controller.web.replicas import Replicas
+from controller.web.routes import ServerContext, middlewares_of, pages_of, routes_of
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
 from controller.web.slices import SLICE_VMS, in_slices
 from controller.web.spot_notices import NoticeRoutes
@@ -118,6 +122,7 @@ class RunRequest:
     allowed_groups: tuple[AllowedGroup, ...] = ()
     access: Access | None = None
     notices: NoticeOptions | None = None
+    advertise_address: str = ""
 
 
 def run(request: RunRequest) -> int:
@@ -318,6 +323,8 @@ class _Run:
 
     async def _serve(self, service: Service, metrics: Metrics) -> tuple[StatusServer, StatusPages]:
         host, port = self.request.listen
+        lease, waves = service.deps.fleet_lease, self.composition.services.waves
+        shared = lease if isinstance(lease, DaemonShardLease) else None
         shown = ServerContext(
             service.store,
             service.liveness,
@@ -325,6 +332,8 @@ class _Run:
             self.composition.monotonic_clock,
             self._speed,
             deletions=service.deletions,
+            replicas=Replicas(shared),
+            waves=waves.policy if waves else None,
         )
         access = self.request.access
         shown = replace(
@@ -336,13 +345,21 @@ class _Run:
         )
         pages = pages_of(shown)
         routes = routes_of(shown, ServedDescriptions(), metrics, pages)
+        settings = replace(self._server_settings(), middlewares=middlewares_of(shown, pages))
         try:
-            server = await StatusServer.start(host, port, routes, self._server_settings())
+            server = await StatusServer.start(host, port, routes, settings)
         except OSError as error:
             what = error.strerror or str(error)
             hint = "choose another address with --listen, or port 0 for any free one"
             raise CommandError(f"cannot listen on {host}:{port}: {what}", hint=hint) from error
-        message = self.request.printer.message
+        if shared is not None:
+            url = advertised_url(self.request.advertise_address, host, server.port)
+            shared.advertise(url, new_password())
+        self._say_where(server)
+        return server, pages
+
+    def _say_where(self, server: StatusServer) -> None:
+        host, access, message = server.host, self.request.access, self.request.printer.message
         message(f"evenkeel: status at {server.url}")
         if host not in _LOOPBACK:
             message(
@@ -352,11 +369,12 @@ class _Run:
             message(
                 "evenkeel: warning: the server has no HTTPS; send tokens only through an HTTPS proxy"
             )
-        return server, pages
 
     def _server_settings(self) -> ServerSettings:
-        """Allow also the machine's own name, and use a quarter of the file descriptors at most."""
-        names = self.request.allowed_hosts | {socket.gethostname().lower(), self.request.listen[0]}
+        """Allow also the machine's own names, and use a quarter of the file descriptors at most."""
+        request = self.request
+        own = {socket.gethostname().lower(), request.listen[0], host_of(request.advertise_address)}
+        names = request.allowed_hosts | own
         open_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         if open_files == resource.RLIM_INFINITY:
             return ServerSettings(AllowedHosts(names))

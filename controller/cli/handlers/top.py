@@ -107,7 +107,7 @@ def _fetch(request: ViewRequest, printer: Printer) -> Sample:
     notices += ["The daemon runs with --dry-run."] * bool(daemon.get("dryRun"))
     notices += ["The daemon uses a simulated region."] * (daemon.get("provider") == "simulated")
     latest = sorted(events, key=lambda one: str(one.get("at")), reverse=True)[:MAX_EVENTS]
-    return Sample(fleets, tuple(latest), tuple(notices))
+    return Sample(fleets, tuple(latest), (*fleets.gaps, *notices))
 
 
 def frame(sample: Sample, screen: Screen) -> list[str]:

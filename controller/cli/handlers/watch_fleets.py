@@ -92,7 +92,8 @@ def _redraw(
         for result in results:
             items = in_order(result.items, printing.sort_by)
             lines = lines_of(kind, items, result.now, printing, printer) if items else []
-            draw([heading(kind, result), "", *lines])
+            gaps = (printer.out.wrap(one, "  ", first="") for one in result.gaps)
+            draw([heading(kind, result), *"\n".join(gaps).splitlines(), "", *lines])
 
 
 def heading(kind: str, result: ViewResult) -> str:
@@ -113,13 +114,25 @@ def _follow(
     else:
         _print_changes(kind, first, list(known.values()), printing, printer)
     headless = PrintOptions(printing.form, headers=False, sort_by=printing.sort_by)
+    gaps = _report_gaps(first, [], printer)
     for result in results:
-        found = _by_key(result)
+        gaps = _report_gaps(result, gaps, printer)
+        # Nothing is known of the VMs and events of a missing fleet, so they are not gone.
+        unknown = {key: item for key, item in known.items() if item.get("fleet") in result.missing}
+        found = {**unknown, **_by_key(result)}
         changed = [item for key, item in found.items() if item != known.get(key)]
         changed += [_gone(kind, item) for key, item in known.items() if key not in found]
         if changed:
             _print_changes(kind, result, changed, headless, printer)
         known = found
+
+
+def _report_gaps(result: ViewResult, reported: list[str], printer: Printer) -> list[str]:
+    """Name the missing fleets, unless that was done for the previous observation."""
+    for gap in result.gaps:
+        if gap not in reported:
+            printer.message(f"evenkeel: {gap}; retrying")
+    return result.gaps
 
 
 def _print_changes(

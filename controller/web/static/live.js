@@ -91,8 +91,9 @@ async function refresh() {
   refreshing = true;
   try {
     const response = await fetch(location.href, { headers: { Accept: "text/html" } });
-    if (response.ok) {
-      const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    // The daemon's page with status 503 says what it cannot know. That of a proxy has no time of an update.
+    if ((response.ok || response.status === 503) && page.getElementById("updated")) {
       document.getElementById("updated").replaceWith(page.getElementById("updated"));
       loadedAt = performance.now();
       version = page.body.dataset.version;

@@ -1,5 +1,6 @@
-# Ingress: status page and metrics, from namespaces with the label evenkeel/observer=true.
-# Egress: DNS and HTTPS. Azure has no fixed addresses, so all are allowed except link-local ones: the identity comes from
+# Ingress: status page and metrics, from namespaces with the label evenkeel/observer=true, and from the other replicas.
+# Egress: the other replicas, DNS and HTTPS.
+# Azure has no fixed addresses, so all are allowed except link-local ones: the identity comes from
 # the projected token, so the instance metadata service is not needed. DNS can be cached on the node, under a link-local
 # address: 169.254.20.10 by default, and in 169.254.10.0/24 on AKS.
 apiVersion: networking.k8s.io/v1
@@ -16,6 +17,9 @@ spec:
         - namespaceSelector:
             matchLabels:
               evenkeel/observer: "true"
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: evenkeel
       ports:
         - protocol: TCP
           port: http
@@ -41,3 +45,10 @@ spec:
       ports:
         - protocol: TCP
           port: 443
+    - to:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: evenkeel
+      ports:
+        - protocol: TCP
+          port: http

@@ -71,9 +71,9 @@ def templates() -> set[str]:
 
 def paths(template: str, fleets: list[str]) -> Iterator[str]:
     """The requests for one route: for each fleet, and with each query."""
-    of_fleets = fleets if template.count("{name}") and "static" not in template else [""]
+    of_fleets = fleets if "{fleet}" in template else [""]
     for fleet in of_fleets:
-        path = template.replace("{name}", fleet or "style.css").replace("{instance}", MEMBER)
+        path = template.format(fleet=fleet, name="style.css", instance=MEMBER)
         yield path
         if path.endswith("/explain"):
             yield from (f"{path}?form=text", f"{path}?form=text&instance={MEMBER}")
