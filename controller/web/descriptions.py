@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Protocol
 
 from aiohttp import web
 
+from controller.engine.audit.deletion_lookup import HistoryUnknownError
 from controller.formats.redact import redact_text
 from controller.formats.views.deletion_facts import deletions_document, deletions_entry
 from controller.web.api import fleet_not_found, json_response
+from controller.web.replicas import NoAnswerError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -100,13 +102,19 @@ def description_routes(
 async def find_deletions(
     lookup: DeletionLookup | None, view: StateSnapshot, fleet: str, instance: str
 ) -> Sequence[Deletion]:
-    """Return what the audit trail says about the deletion of a VM, also if the daemon has no spec of its fleet."""
+    """Return what the audit trail says about the deletion of a VM, also if the daemon has no spec of its fleet.
+
+    Raises ``NoAnswerError``.
+    """
     if lookup is None or not instance:
         return ()
     state = view.fleet(fleet)
-    if state is None:
-        return await lookup.find(fleet, instance, None)
-    return await lookup.find(state.key, instance, state.last_plan_report)
+    try:
+        if state is None:
+            return await lookup.find(fleet, instance, None)
+        return await lookup.find(state.key, instance, state.last_plan_report)
+    except HistoryUnknownError as error:
+        raise NoAnswerError(str(error)) from error
 
 
 def _explanation(

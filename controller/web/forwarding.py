@@ -81,25 +81,24 @@ class Forwarding:
 
     async def _from_client(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         state = self._fleet(request)
-        if state is None:
-            return await handler(request)
         try:
-            holder = self.replicas.holder(state)
-            return await (self._pass_on(request, state, holder) if holder else handler(request))
+            if state and (holder := self.replicas.holder(state)):
+                return await self._pass_on(request, state, holder)
+            return await handler(request)
         except NoAnswerError as error:
-            return self._no_answer(request, state.label, state.key, error)
+            return self._no_answer(request, state.key if state else "", error)
 
     async def _from_replica(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         if "fleet" not in request.match_info:
             return await handler(request)
         key, state = request.headers.get(_FLEET, ""), self._fleet(request)
-        try:
-            self.replicas.check_is_here(state if state and state.key == key else None)
-        except NoAnswerError as error:
-            return self._no_answer(request, request.match_info["fleet"], key, error)
         host, client = request.headers.get(_HOST, ""), request.headers.get(_CLIENT, "")
         headers = [*_passed(request.headers), ("Host", host)]
-        return await handler(request.clone(headers=headers, host=host, remote=client))
+        try:
+            self.replicas.check_is_here(state if state and state.key == key else None)
+            return await handler(request.clone(headers=headers, host=host, remote=client))
+        except NoAnswerError as error:
+            return self._no_answer(request, key, error)
 
     def _fleet(self, request: web.Request) -> FleetState | None:
         name = request.match_info.get("fleet")
@@ -122,9 +121,8 @@ class Forwarding:
         answer = await ask(holder, question)
         return web.Response(status=answer.status, body=answer.body, headers=_passed(answer.headers))
 
-    def _no_answer(
-        self, request: web.Request, label: str, key: str, error: NoAnswerError
-    ) -> web.Response:
+    def _no_answer(self, request: web.Request, key: str, error: NoAnswerError) -> web.Response:
+        label = request.match_info["fleet"]
         words = f"no answer for fleet {label}: {error}"
         if request.method not in _READS:
             in_doubt = "the action may have been carried out: check the fleet before you repeat it"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.handlers.load_specs import forms_of
 from controller.cli.handlers.observe_fleets import observe_fleets
-from controller.cli.handlers.open_provider import open_provider
+from controller.cli.handlers.open_provider import lease_of_changes, open_provider
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.explain_text import (
     explain_document,
@@ -17,7 +17,14 @@ from controller.cli.output.explain_text import (
 from controller.cli.output.history_text import deletions_text
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.audit.deletions import Presence, Sighting
-from controller.engine.audit.deletion_lookup import look_up, sighting_in
+from controller.core.audit.records import Excerpt
+from controller.engine.audit.deletion_lookup import (
+    NOTHING_SHARED,
+    look_up,
+    read_shared,
+    sighting_in,
+)
+from controller.engine.audit.history_store import history_beside_leases
 from controller.engine.observe.fleet import observe_members
 from controller.formats.views.deletion_facts import deletions_document, deletions_entry
 from providers.errors import ProviderError
@@ -74,15 +81,20 @@ def explain(request: ExplainRequest) -> int:
 def _explain_from_trail(request: ExplainRequest, why: str) -> bool:
     """Explain a VM of a fleet without a spec or an observation. Return False if the trail has no deletion of it."""
     fleet, _, name = request.subject.rpartition("/")
-    found = look_up(request.trail, fleet, name) if request.trail and fleet else ()
+    if not fleet:
+        return False
+    shared = _read_shared(request.source, fleet, name)
+    found = look_up(request.trail, fleet, name, shared=shared)
     if found:
-        request.printer.message(f"evenkeel: {why}; this answer is from {request.trail} alone")
+        source = "the recorded history" if shared.entries else request.trail
+        request.printer.message(f"evenkeel: {why}; this answer is from {source} alone")
         _print(found, request.printer)
     return bool(found)
 
 
 def _explain_instance(request: ExplainRequest, fleet_view: FleetView, name: str) -> None:
-    printer, found = request.printer, _deletions(request, fleet_view, name)
+    shared = _read_shared(request.source, fleet_view.observed_fleet.fleet.ref.id, name)
+    printer, found = request.printer, _deletions(request, fleet_view, name, shared)
     try:
         if printer.output != "text":
             printer.document(explain_document(fleet_view, name) | deletions_entry(found))
@@ -91,15 +103,15 @@ def _explain_instance(request: ExplainRequest, fleet_view: FleetView, name: str)
         printer.data("\n".join(filter(None, [text, deletions_text(found, printer.out)])))
     except LookupError:
         if not found:
-            raise _not_found(fleet_view.plan.fleet, name, request.trail) from None
+            raise _not_found(fleet_view.plan.fleet, name, request.trail, shared.gaps) from None
         _print(found, printer)
 
 
-def _deletions(request: ExplainRequest, fleet_view: FleetView, name: str) -> Sequence[Deletion]:
-    if request.trail is None:
-        return ()
+def _deletions(
+    request: ExplainRequest, fleet_view: FleetView, name: str, shared: Excerpt
+) -> Sequence[Deletion]:
     ref, observed = fleet_view.observed_fleet.fleet.ref, fleet_view.observed_fleet.observed
-    found = look_up(request.trail, ref.id, name, sighting_in(observed, name))
+    found = look_up(request.trail, ref.id, name, sighting_in(observed, name), shared)
     if not found or found[0].confirmed_at or found[0].is_listed:
         return found
     # The list may be incomplete, so only a read by name shows that the VM is deleted.
@@ -112,7 +124,18 @@ def _deletions(request: ExplainRequest, fleet_view: FleetView, name: str) -> Seq
         except ProviderError:
             return found
     presence = Presence.LISTED if read.instances else Presence.NOT_FOUND
-    return look_up(request.trail, ref.id, name, Sighting(presence, read.observed_at))
+    return look_up(request.trail, ref.id, name, Sighting(presence, read.observed_at), shared)
+
+
+def _read_shared(source: ProviderOptions, fleet: str, name: str) -> Excerpt:
+    """Return the records about a VM beside the leases that the environment or the config file names. Raises nothing."""
+    if not lease_of_changes().is_leased:
+        return NOTHING_SHARED
+    try:
+        with open_provider(source, read_only=True) as opened:
+            return opened.run(read_shared(history_beside_leases(opened.services), fleet, name))
+    except CommandError as error:
+        return Excerpt(gaps=(f"the history beside the leases cannot be read: {error.message}",))
 
 
 def _print(found: Sequence[Deletion], printer: Printer) -> None:
@@ -122,12 +145,12 @@ def _print(found: Sequence[Deletion], printer: Printer) -> None:
         printer.document(deletions_document(found))
 
 
-def _not_found(fleet: str, name: str, trail: Path | None) -> CommandError:
+def _not_found(fleet: str, name: str, trail: Path | None, gaps: Sequence[str]) -> CommandError:
     history = "if it was deleted, name the audit trail with --audit or --state-dir"
     if trail is not None:
         history = f"the audit trail {trail} {_trail_problem(trail) or 'records no deletion of it'}"
     return CommandError(
-        f"fleet {fleet} has no instance {name}; {history}",
+        "; ".join((f"fleet {fleet} has no instance {name}", history, *gaps)),
         hint="list its instances:",
         command=suggested_command("get", "instances", fleet),
     )

@@ -58,7 +58,7 @@ def open_provider(  # noqa: PLR0913 -- optional parameters are keywords
             hint="set EVENKEEL_PROVIDER to azure, or to simulated to try Evenkeel without Azure",
             code=Exit.USAGE,
         )
-    lease = lease or _lease_of_changes()
+    lease = lease or lease_of_changes()
     settings = Settings(
         provider=source.provider,
         state=source.state,
@@ -82,7 +82,7 @@ def open_provider(  # noqa: PLR0913 -- optional parameters are keywords
         yield replace(opened, services=services)
 
 
-def _lease_of_changes() -> LeaseSettings:
+def lease_of_changes() -> LeaseSettings:
     """Return where ``run`` and ``reconcile`` store templates, as far as the environment and the config file tell."""
     where = _setting("lease", "EVENKEEL_LEASE") or NONE
     directory = (

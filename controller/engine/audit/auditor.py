@@ -17,6 +17,7 @@ from controller.core.audit.deletions import find_deletion
 from controller.core.audit.mentions import by_vm
 from controller.core.audit.pool_counts import count_reasons
 from controller.core.audit.records import OBSERVATION, Excerpt
+from controller.core.audit.shared_records import merged
 from controller.engine.audit import observation_records
 from controller.engine.audit.approval_records import not_given
 from controller.engine.audit.evidence_store import EvidenceStore
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.engine.audit.approval_records import ApprovalOrigin
+    from controller.engine.audit.history_sharing import HistorySharing
     from controller.engine.audit.trail import Trail
     from controller.engine.pass_report import PassReport
     from controller.engine.system.host import Host
@@ -63,6 +65,7 @@ class _FleetState:
 
     ``stored`` is what its file had at ``version``. ``read_by_name`` are the VMs that the pass after ``number`` reads by name
     anyway if the list lacks them. ``untold`` are deleted VMs without an event, with the time of their last observation.
+    ``inherited`` are the events of deletions that the previous holder of the lease has reported.
     """
 
     known: KnownFleet
@@ -71,6 +74,7 @@ class _FleetState:
     number: int = -1
     read_by_name: Collection[str] = ()
     untold: dict[str, datetime] = field(default_factory=dict)
+    inherited: tuple[Event, ...] = ()
     is_new: bool = True
     has_save_error: bool = False
 
@@ -83,7 +87,8 @@ class _FleetState:
 class Auditor:
     """Wraps the provider of each plan, and records what passes have observed.
 
-    ``actor`` runs the process. ``revision`` is that of the specs, if the fleets do not have it.
+    ``actor`` runs the process. ``revision`` is that of the specs, if the fleets do not have it. With ``sharing``, the
+    history of a fleet moves with its lease.
     """
 
     trail: Trail
@@ -92,6 +97,7 @@ class Auditor:
     revision: str = ""
     approval_origin: ApprovalOrigin = not_given
     host: Host = HOST
+    sharing: HistorySharing | None = None
     _fleets: dict[str, _FleetState] = field(default_factory=dict)
     _edits: dict[str, tuple[str, Document]] = field(default_factory=dict)
     _evidence: EvidenceStore | None = None
@@ -108,6 +114,8 @@ class Auditor:
             background=partial(self._background, fleet, planned),
             is_correlated=not self.simulated,
         )
+        if self.sharing is not None:
+            provider = self.sharing.before_deletions(fleet, provider)
         return with_audit(provider, self.trail, context, self.trail.now)
 
     async def before_changes(
@@ -118,6 +126,7 @@ class Auditor:
         if observed is None or plan is None:
             return report
         state = self._state(fleet)
+        await self._take_over(fleet, state)
         state.known = known_vms.with_spec(state.known, fleet.spec_digest, self.trail.head.seq)
         try:
             gone = await _confirmed_gone(fleet, report, provider, state)
@@ -158,19 +167,34 @@ class Auditor:
             if one.verb is Verb.DELETE and (one.accepted or isinstance(one.error, OutcomeUnknown))
         }
         vacancies = state.known.vacancies
+        predecessors = known_vms.predecessors(state.known, report.plan) if created else {}
+        replaced = (old for new, old in predecessors.items() if new in created)
+        mentioned = [*filter(None, deleted), *replaced, *state.untold]
         state.known = known_vms.after_changes(
             state.known, report.plan, set(filter(None, created)), set(filter(None, deleted)), now
         )
         filled = vacancies.keys() - state.known.vacancies.keys() if created else ()
         events = await self._events(fleet, {**dict.fromkeys(filled, now), **state.untold})
         # Events are kept in memory, so a new process repeats the latest ones.
-        earlier = state.known.deletions if state.is_new else ()
+        earlier = state.known.deletions if state.is_new else state.inherited
         state.known, state.untold = known_vms.with_events(state.known, events), {}
         state.number, state.read_by_name = report.number, report.memory.members or ()
         await self._save(_key(fleet), state)
-        state.is_new = False
+        if self.sharing is not None:
+            await self.sharing.after_pass(fleet, state.known, mentioned)
+        state.is_new, state.inherited = False, ()
         news = {one.subject: replace(one, fleet=fleet.title) for one in (*earlier, *events)}
         return replace(with_known(fleet, report, state.known), new_deletions=tuple(news.values()))
+
+    async def _take_over(self, fleet: Fleet, state: _FleetState) -> None:
+        """Continue from what the previous holder of the lease knew, if there may have been one."""
+        known = await self.sharing.take_over(_key(fleet), state.known) if self.sharing else None
+        if known is not None:
+            state.inherited = tuple(
+                one for one in known.deletions if one not in state.known.deletions
+            )
+            # This pass does not follow the last one of this process.
+            state.known, state.number = known, -1
 
     def _state(self, fleet: Fleet) -> _FleetState:
         """Return the state of a fleet, read again if another process has written its file."""
@@ -212,9 +236,13 @@ class Auditor:
         if not last_seen:
             return []
         excerpt = await self._search(fleet, last_seen, min(last_seen.values()) - _RECENT)
+        shared = await self.sharing.read_records(_key(fleet)) if self.sharing else {}
 
         def events() -> list[Event]:
-            parts = by_vm(excerpt, sorted(last_seen))
+            parts = {
+                name: replace(part, entries=merged(part.entries, shared.get(name.lower(), ())))
+                for name, part in by_vm(excerpt, sorted(last_seen)).items()
+            }
             found = (find_deletion(part, _key(fleet), name) for name, part in parts.items())
             return [deletion_event(one, "") for one in found if one and one.confirmed_at]
 

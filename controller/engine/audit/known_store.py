@@ -45,20 +45,34 @@ class KnownStore:
     def read(self, key: str) -> KnownFleet:
         """Return what is known of a scale set; nothing if its file cannot be read."""
         try:
-            return _fleet(json.loads(self._path(key).read_bytes()))
-        except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+            return from_bytes(self._path(key).read_bytes())
+        except OSError:
             return KnownFleet()
 
     def write(self, key: str, known: KnownFleet) -> None:
         """Replace the file of a scale set in one step. Raises ``OSError``."""
         make_private_directory(self._directory, ignored_by_git=False)
         path = self._path(key)
-        text = json.dumps({"scaleSet": key, **_document(known)}, default=time_text)
-        replace_file(path, text.encode(), temporary=path.with_suffix(".new"), sync=Sync.NOTHING)
+        replace_file(
+            path, to_bytes(key, known), temporary=path.with_suffix(".new"), sync=Sync.NOTHING
+        )
 
     def _path(self, key: str) -> Path:
         digest = hashlib.sha256(key.encode(errors="replace")).hexdigest()[:16]
         return self._directory / f"{self._prefix}{digest}.json"
+
+
+def to_bytes(key: str, known: KnownFleet) -> bytes:
+    """Return the stored form."""
+    return json.dumps({"scaleSet": key, **_document(known)}, default=time_text).encode()
+
+
+def from_bytes(content: bytes) -> KnownFleet:
+    """Read the stored form; nothing is known if it is damaged."""
+    try:
+        return _fleet(json.loads(content))
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return KnownFleet()
 
 
 def _document(known: KnownFleet) -> dict[str, Any]:

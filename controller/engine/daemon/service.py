@@ -13,6 +13,8 @@ from controller.core.acceptance.labels import unique_labels
 from controller.core.requeue.schedule import Urgency
 from controller.engine.audit.auditor import Auditor
 from controller.engine.audit.deletion_lookup import DeletionLookup
+from controller.engine.audit.history_sharing import HistorySharing
+from controller.engine.audit.history_store import history_beside_leases
 from controller.engine.audit.trail import Trail, Writer
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.daemon import DRAIN_SECONDS, HEARTBEAT_SECONDS, ChangeGate, Daemon
@@ -137,7 +139,8 @@ class Service:
             host=state.host,
             on_records=lambda: self._log.audit(self._trail),
         )
-        self.deletions = DeletionLookup(settings.audit, state.host)
+        self._history = history_beside_leases(composition.services, state.host)
+        self.deletions = DeletionLookup(settings.audit, state.host, self._history)
         self._approvals = Approvals(settings.tokens, state.path, settings.actor)
         self._health = HealthMonitor(
             composition.monotonic_clock,
@@ -349,6 +352,8 @@ class Service:
             self._settings.actor,
             simulated=self._composition.region is not None,
             approval_origin=self._approvals.origin,
+            sharing=self._history
+            and HistorySharing(self._history, self._trail, self._fleet_lease.tenure),
             host=self._state.host,
         )
 
