@@ -94,13 +94,13 @@ def _disk(
 ) -> dict[str, object]:
     requested = {name: value for name, value in copy_document(sent).items() if value is not None}
     disk = {**defaults, **requested}
-    if "diffDiskSettings" not in sent:
-        facts = size_facts(record.size)
-        premium = facts is not None and facts.premium_storage
-        kind = "Premium_LRS" if premium else "Standard_LRS"
-        managed = mapping_in(sent, "managedDisk")
-        requested_managed = {name: value for name, value in managed.items() if value is not None}
-        disk["managedDisk"] = {"storageAccountType": kind, **requested_managed}
+    facts = size_facts(record.size)
+    # Recorded for a VM profile: an ephemeral disk is Standard_LRS.
+    premium = facts is not None and facts.premium_storage and "diffDiskSettings" not in sent
+    kind = "Premium_LRS" if premium else "Standard_LRS"
+    managed = mapping_in(sent, "managedDisk")
+    requested_managed = {name: value for name, value in managed.items() if value is not None}
+    disk["managedDisk"] = {"storageAccountType": kind, **requested_managed}
     if ids:
         disk.setdefault("name", ids[0].rpartition("/")[2])
         disk["managedDisk"] = {**mapping_in(disk, "managedDisk"), "id": ids[0]}

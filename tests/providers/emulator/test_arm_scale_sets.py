@@ -53,6 +53,13 @@ def test_scale_set_without_profile() -> None:
     }
 
 
+def test_false_capabilities_are_not_returned() -> None:
+    """A scale set shows no additional capabilities unless one is true, or Terraform would see a change."""
+    client, body = a_client(), a_scale_set()
+    body["properties"]["additionalCapabilities"] = {"ultraSSDEnabled": False}
+    assert "additionalCapabilities" not in client.send("PUT", SCALE_SET, body).json["properties"]
+
+
 def test_zones_are_outside_properties() -> None:
     """A scale set's zones are outside its properties."""
     assert a_client_with_scale_set().get(SCALE_SET).json["zones"] == ["1", "2", "3"]

@@ -52,6 +52,14 @@ def test_ephemeral_vm_is_not_deallocated() -> None:
     assert owner.refusal("POST", f"{VM}/deallocate") == "OperationNotAllowed"
 
 
+def test_ephemeral_disk_has_a_type() -> None:
+    """An ephemeral OS disk is shown as Standard_LRS, without which Terraform cannot describe its VM."""
+    owner, disk = Owner(), {"createOption": "FromImage", "diffDiskSettings": {"option": "Local"}}
+    owner.vm(storageProfile={"imageReference": IMAGE, "osDisk": disk})
+    shown = owner.properties(VM)["storageProfile"]["osDisk"]
+    assert shown["managedDisk"]["storageAccountType"] == "Standard_LRS"
+
+
 def test_image_architecture() -> None:
     """An Arm64 image needs an Arm64 size."""
     owner, storage = Owner(), {"imageReference": IMAGE | {"sku": "server-arm64"}}
