@@ -18,6 +18,7 @@ from providers.azure.locks import change_lock
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
 from providers.azure.patch_results import PatchResults
+from providers.azure.plain_requests import AzurePlainRequests
 from providers.azure.reading import Reader
 from providers.azure.resource_graph import summarize
 from providers.azure.resources import (
@@ -75,7 +76,7 @@ if TYPE_CHECKING:
     from providers.summary import VmState, VmSummary
 
 
-class AzureProvider(AzureCompanions):
+class AzureProvider(AzurePlainRequests, AzureCompanions):
     """A cloud behind ARM: Azure or the emulator.
 
     The first call opens a connection, which is kept until ``close``. The next call opens another one, which may be

@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.model.phrases import some
 from controller.engine.pass_report import failure_verdict
 from controller.formats.views.error_explanations import explain_failure
+from controller.formats.views.phrases import counted
 from controller.importing.commented_yaml import visible
 from controller.importing.reading import Reader, ResourceReader
 from providers.errors import ProviderError
@@ -28,6 +30,19 @@ def need_azure(source: ProviderOptions, command: str) -> None:
             hint="add --provider azure, or set EVENKEEL_PROVIDER=azure; for the emulator, add --arm-url too",
             code=Exit.USAGE,
         )
+
+
+async def only_subscription(reader: Reader) -> str:
+    """Return the one subscription that the identity can use. Raises ``CommandError`` if there are more, or none."""
+    found = await reader.subscriptions()
+    if len(found) != 1:
+        raise CommandError(
+            f"the identity can use {counted(len(found), 'subscription')}"
+            + (f": {some(found)}" if found else ""),
+            hint="choose one with --subscription or AZURE_SUBSCRIPTION_ID",
+            code=Exit.USAGE,
+        )
+    return found[0]
 
 
 def read_azure(source: ProviderOptions, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:

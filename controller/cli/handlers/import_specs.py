@@ -6,13 +6,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from controller.cli.handlers.azure_reader import need_azure, read_azure
+from controller.cli.handlers.azure_reader import need_azure, only_subscription, read_azure
 from controller.cli.handlers.import_request import inventories_of_file
 from controller.cli.handlers.new_files import write_new_specs
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.printer import write
 from controller.cli.output.suggested_command import suggested_command
-from controller.core.model.phrases import counted, some
+from controller.core.model.phrases import counted
 from controller.importing.adoption_check import checked
 from controller.importing.commented_yaml import visible
 from controller.importing.fleet_spec import describe, fleet_name, managing_fleet
@@ -106,7 +106,7 @@ class _Import:
         """Return the sets to read and their types, with what a file says about them."""
         target = self.target
         if not target.subscription and not self.request.names_subscription:
-            target = replace(target, subscription=await _only_subscription(reader))
+            target = replace(target, subscription=await only_subscription(reader))
         if self.request.file:
             in_file = inventories_of_file(self.request, target)
             return {(one.ref, kind_of(text(one.scale_set, "id"))): one for one in in_file}
@@ -161,18 +161,6 @@ async def _checked_migration(draft: Draft, old: Inventory, reader: Reader) -> Im
             "use the spec of that scale set, or choose another --name",
         )
     return imported
-
-
-async def _only_subscription(reader: Reader) -> str:
-    found = await reader.subscriptions()
-    if len(found) != 1:
-        raise CommandError(
-            f"the identity can use {counted(len(found), 'subscription')}"
-            + (f": {some(found)}" if found else ""),
-            hint="choose one with --subscription or AZURE_SUBSCRIPTION_ID",
-            code=Exit.USAGE,
-        )
-    return found[0]
 
 
 def _print(specs: list[ImportedSpec]) -> None:

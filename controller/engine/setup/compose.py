@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import DaemonClock, MonotonicClock
     from controller.spec.values import Fleet
     from providers.base import Provider
+    from providers.plain_requests import Exchange
     from providers.simulated.region import SimulatedRegion
 
 SIMULATED = "simulated"
@@ -41,7 +42,7 @@ class Settings:
     Azure tools. ``read_only`` refuses changes before they are sent. ``mutation_seconds`` is the
     time limit of a change under a lease, if there is one. ``state_directory`` may have the VM sizes of earlier commands,
     which are used only if they offer all sizes of ``fleets``; never without fleets. ``is_dry_run``: nothing acts on
-    what is read, so many fleets may share a list of their scale sets.
+    what is read, so many fleets may share a list of their scale sets. ``on_exchange`` gets each request to ARM with its answer.
     """
 
     provider: str = SIMULATED
@@ -58,6 +59,7 @@ class Settings:
     state_directory: Path | None = None
     fleets: tuple[Fleet, ...] = ()
     is_dry_run: bool = False
+    on_exchange: Callable[[Exchange], None] | None = None
 
 
 def _no_problem() -> None:

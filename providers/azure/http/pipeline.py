@@ -31,6 +31,7 @@ from providers.azure.http.policies import (
     InOrder,
     RateLimit,
     ReadOnly,
+    Recorder,
     RequestId,
 )
 from providers.azure.http.proxies import proxies_for
@@ -49,6 +50,7 @@ if TYPE_CHECKING:
 
     from providers.azure.http.rate_limits import Clock, Rates
     from providers.azure.http.responses import Answer
+    from providers.plain_requests import Exchange
 
 CALL_SECONDS = 120.0
 """The maximum duration of a call, however slowly data arrive."""
@@ -107,6 +109,7 @@ class ConnectionOptions:
         early_sizes: Whether the VM sizes are read at the same time as a list of VMs, because a pass needs both.
         lists_scale_sets: Whether many fleets may share a list of their scale sets. Only for a dry run: it may be outdated.
         fallbacks: Gets each fallback that is used.
+        on_exchange: Gets each request with its answer.
     """
 
     rates: Rates
@@ -118,6 +121,7 @@ class ConnectionOptions:
     early_sizes: bool = False
     lists_scale_sets: bool = False
     fallbacks: Fallbacks = field(default_factory=Fallbacks)
+    on_exchange: Callable[[Exchange], None] | None = None
 
 
 class Transports(Protocol):
@@ -270,6 +274,7 @@ class Connection:
                 policies.ProxyPolicy(proxies=proxies_for(self._endpoint.url)),
             ),
             RateLimit(options.rates, options.clock, max_wait=options.max_wait),
+            *([Recorder(options.on_exchange)] if options.on_exchange else []),
         ]
 
     def _authentication(self) -> object:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 from uuid import uuid4
 
+from azure.core.exceptions import AzureError
 from azure.core.pipeline.policies import AsyncHTTPPolicy, SansIOHTTPPolicy
 from azure.core.rest import AsyncHttpResponse, HttpRequest
 
@@ -21,11 +23,13 @@ from providers.azure.http.request_limits import limits_of, subscription_of
 from providers.azure.http.responses import Answer, fault_of
 from providers.azure.http.retry_after import retry_at
 from providers.azure.http.transport import READS
+from providers.azure.http.transport_errors import answer_of
 from providers.correlation import current_correlation
 from providers.errors import Rejected
+from providers.plain_requests import Exchange
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from azure.core.pipeline import PipelineRequest, PipelineResponse
 
@@ -138,6 +142,29 @@ class EmulatorToken(SansIOHTTPPolicy[HttpRequest, AsyncHttpResponse]):
     def on_request(self, request: PipelineRequest[HttpRequest]) -> None:
         """Add the header."""
         request.http_request.headers["Authorization"] = "Bearer emulator"
+
+
+class Recorder(AsyncHTTPPolicy[HttpRequest, AsyncHttpResponse]):
+    """Passes each request with its answer to a function, without the headers of the request, which have the token."""
+
+    def __init__(self, record: Callable[[Exchange], None]) -> None:
+        super().__init__()
+        self._record = record
+
+    async def send(
+        self, request: PipelineRequest[HttpRequest]
+    ) -> PipelineResponse[HttpRequest, AsyncHttpResponse]:
+        """Send the request, and read the whole answer."""
+        response = await self.next.send(request)
+        # The caller decides what a lost body means.
+        with suppress(AzureError):
+            await response.http_response.read()
+        sent, answer = request.http_request, answer_of(response.http_response)
+        content = sent.content.encode() if isinstance(sent.content, str) else sent.content or b""
+        self._record(
+            Exchange(sent.method, sent.url, content, answer.status, answer.headers, answer.body)
+        )
+        return response
 
 
 class RateLimit(AsyncHTTPPolicy[HttpRequest, AsyncHttpResponse]):

@@ -1,0 +1,1 @@
+"""The self-test: small fleets in a scratch resource group, driven by the reconciler. Start at ``stages``."""
