@@ -196,7 +196,7 @@ def test_spec_changes_after_a_crash(when: When) -> None:
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in one_in(3, range(1, 8)))]
 )
 def test_two_controllers_at_once(before: int, after: int, lag: float, seed: int) -> None:
-    """Two processes that change the fleet at the same time, in any order, do no harm."""
+    """Two processes that change the fleet at the same time, in any order, create and delete no VM too many."""
     start = converged_copy(before, lag) if before else a_provider(list_lag=lag)
     provider, watch = watched_provider(start)
     turns = Random(seed)

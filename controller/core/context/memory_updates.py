@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import is_busy, records_by_name
+from controller.core.disruption.pace import read_pace
 from controller.core.model import young_spot
 from controller.core.model.availability import Phase, classify
 from controller.core.model.hooks import HookPhase
@@ -56,7 +57,11 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
 
 
 def _was_made(failure: FailedRequest, observed: Observed) -> bool:
-    """Whether a VM shows that another process has sent the request."""
+    """Whether another process has recorded the request since, or the VM shows that one has sent it."""
+    record = records_by_name(observed).get(failure.subject)
+    is_recorded = record is not None and record.is_requested and record.action is failure.action
+    if is_recorded and read_pace(observed).sender != failure.sender:
+        return True
     return failure.is_doubtful and any(
         one.name == failure.subject and is_busy(one.instance) for one in observed.owned
     )

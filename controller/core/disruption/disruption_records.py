@@ -129,6 +129,11 @@ class DisruptionRecord:
         return self.drained_at is not None or self.restoring
 
     @property
+    def is_requested(self) -> bool:
+        """Whether it records a request that must not be sent twice. Those of a change in place can be."""
+        return self.acted_at is not None and self.action is not Action.UPDATE
+
+    @property
     def is_by_person(self) -> bool:
         """Whether a person has asked that the VM is switched off or drained, and stays so."""
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN

@@ -72,7 +72,7 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
     is_never = context.fleet.update.replace is ReplacePolicy.NEVER
     for member in old:
         action = in_place.action_for(context, pool, progress, member)
-        if action is Action.UPDATE and not is_never and _has_substitute(context, member):
+        if action is Action.UPDATE and not is_never and _is_being_replaced(context, member):
             action = Action.REPLACE
         is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
         is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
@@ -90,12 +90,10 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         yield found
 
 
-def _has_substitute(context: PlanningContext, member: Member) -> bool:
-    """Whether the replacement of a VM has created another one, for example by a process that lacks the earlier template."""
+def _is_being_replaced(context: PlanningContext, member: Member) -> bool:
+    """Whether a rollout has marked a VM for replacement. A process that lacks the earlier template would mark it again and again."""
     record = context.disruption_records.get(member.name)
-    if record is None or record.reason is not Reason.DRIFTED or record.action is not Action.REPLACE:
-        return False
-    return any(one.instance.tags.get(REPLACES) == member.name for one in context.by_phase.active)
+    return bool(record and record.reason is Reason.DRIFTED and record.action is Action.REPLACE)
 
 
 def _within_step(

@@ -6,10 +6,12 @@ first pass, so that single passes, as from cron, can measure a grace period, and
 ``~41:hu2w1`` do the same for a VM whose availability is unknown. Entries such as ``^2:hu2w1`` say
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
+The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM.
 """
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections import Counter
 from dataclasses import dataclass, replace
@@ -24,6 +26,7 @@ from controller.core.model.tags import DISRUPTIONS
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Member, Observed
+    from controller.spec.values import Fleet
 
 HOUR = timedelta(hours=1)
 _PERIOD_MINUTES = 5
@@ -35,6 +38,7 @@ _UNHEALTHY = re.compile(rf"%(\d{{1,8}}):({tag_values.TIME})")
 _UNKNOWN = re.compile(rf"~(\d{{1,8}}):({tag_values.TIME})")
 _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
 _CLOSED = re.compile(r"=(\d{1,8})")
+_SENDER = re.compile(r">([0-9a-f]{6})")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -54,6 +58,7 @@ class Pace:
         served_closed: The VMs in a drain that were seen to serve after their hooks had acted.
         streaks: How the latest replacements have ended.
         unhealthy: Takes the place of ``not_serving`` for VMs that are also degraded: that time must not shorten a grace period.
+        sender: The process that has last recorded a request for a VM, while any such record exists.
     """
 
     periods: _Periods = ()
@@ -65,6 +70,7 @@ class Pace:
     served_closed: tuple[int, ...] = ()
     streaks: tuple[Streak, ...] = ()
     unhealthy: tuple[tuple[int, datetime], ...] = ()
+    sender: str = ""
 
     @property
     def count(self) -> int:
@@ -86,7 +92,10 @@ class Pace:
         unknown = (f"~{serial}:{tag_values.format_time(since)}" for serial, since in self.unknown)
         closed = (f"={serial}" for serial in self.served_closed)
         streaks = (streak.text for streak in self.streaks)
-        return " ".join((*entries, *refusal, *down, *noticed, *zones, *unknown, *closed, *streaks))
+        sender = [f">{self.sender}"] if self.sender else []
+        return " ".join(
+            (*entries, *refusal, *down, *noticed, *zones, *unknown, *closed, *streaks, *sender)
+        )
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
@@ -107,8 +116,8 @@ class Pace:
 
 
 def is_dispensable(value: str) -> bool:
-    """Whether a value only has entries that notice a lack of progress: unknown VMs, hung workers and streaks."""
-    return all(entry.startswith(("~", "=", "#")) for entry in value.split())
+    """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks and the sender."""
+    return all(entry.startswith(("~", "=", "#", ">")) for entry in value.split())
 
 
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
@@ -142,7 +151,18 @@ def read_pace(observed: Observed) -> Pace:
     recovered = _times(_RECOVERED, entries, now)
     closed = tuple(int(entry[1]) for entry in filter(None, map(_CLOSED.fullmatch, entries)))
     streaks = parse_streaks(entries, now)
-    return Pace(periods, refused_at, down, noticed, recovered, unknown, closed, streaks, unhealthy)
+    sender = next((entry[1] for entry in filter(None, map(_SENDER.fullmatch, entries))), "")
+    return Pace(
+        periods, refused_at, down, noticed, recovered, unknown, closed, streaks, unhealthy, sender
+    )
+
+
+def sender_of(fleet: Fleet) -> str:
+    """Identify the process that uses a spec; empty if it is unknown. Processes with the same leases differ by their hosts."""
+    own = fleet.controller
+    if own is None:
+        return ""
+    return hashlib.sha256(f"{own.id} {own.host} {own.is_lasting}".encode()).hexdigest()[:6]
 
 
 def _times(

@@ -151,9 +151,16 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     elif record and record.has_no_traffic:
         _end(outcomes, one, record)
     else:
-        # Another process may have the template, and would write the record again.
-        is_kept = obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(record)
+        is_kept = record is not None and _needs_other_template(one, obstacle, record)
         outcomes.add(one, record if is_kept else None, Stage.PENDING, obstacle)
+
+
+def _needs_other_template(one: Candidate, obstacle: Blocked, record: DisruptionRecord) -> bool:
+    """Whether a process that has the earlier template may be doing this work, and would have to begin again without the record."""
+    is_in_place_elsewhere = record.action is Action.UPDATE and one.action is Action.REPLACE
+    if is_in_place_elsewhere and one.reason is Reason.DRIFTED:
+        return True
+    return obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(record)
 
 
 def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:

@@ -7,8 +7,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import causes, hung, progress, rebalance
+from controller.core.disruption.candidate import present_records
 from controller.core.disruption.disruption_records import key_of, read_records
-from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
+from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
 from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
@@ -44,6 +45,7 @@ def new_tag_value(
         refused_at=_refused_at(context, before.refused_at),
         served_closed=hung.served_closed(context, before.served_closed),
         streaks=progress.streaks_after(context, causes.all_candidates(context), marked),
+        sender=_sender(context, records, before.sender),
     )
     scheduled = sum(candidate.is_scheduled for candidate in marked)
     if scheduled and context.fleet.update.per_hour is not None:
@@ -51,6 +53,15 @@ def new_tag_value(
     if ended := _ended_notices(context, records):
         pace = pace.with_noticed(ended, context.now)
     return _fitting(pace).text
+
+
+def _sender(context: PlanningContext, records: Sequence[DisruptionRecord], stored: str) -> str:
+    """Two processes write the same record for the same request. Only this tells whose it is after a write without an answer."""
+    requested = {(record.key, record.acted_at) for record in records if record.is_requested}
+    before = {(record.key, record.acted_at) for record in present_records(context).values()}
+    if requested - before:
+        return sender_of(context.fleet)
+    return stored if requested else ""
 
 
 def _refused_at(context: PlanningContext, stored: datetime | None) -> datetime | None:

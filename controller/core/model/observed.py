@@ -146,6 +146,7 @@ class FailedRequest:
     ``subject`` is the name of the VM, or the id of the pool in lower case. It may be requested again at ``until``.
     ``is_refusal``: Azure refused it; otherwise it was not sent or had to wait. ``is_forbidden``: the identity lacks the right.
     ``is_doubtful``: another process may have recorded and sent the same request.
+    ``sender`` identifies this process in ``evenkeel-disruptions``.
     """
 
     subject: str
@@ -156,6 +157,7 @@ class FailedRequest:
     is_refusal: bool = False
     is_forbidden: bool = False
     is_doubtful: bool = False
+    sender: str = ""
 
 
 @dataclass(frozen=True, slots=True)

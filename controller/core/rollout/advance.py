@@ -141,6 +141,7 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         pause = None if progress.has_failed else progress.pause
         passed = len(context.fleet.update.steps) + 1
         return replace(steps.done(progress), pause=pause, step=passed, oldest=0, serving_since=None)
+    progress = failures.after_template_is_found(context, progress)
     if progress.pause:
         return replace(progress, serving_since=None)
     progress = failures.after_failures(context, pool, progress)

@@ -218,6 +218,12 @@ def _counted(
     ) - len(added)
 
 
+def after_template_is_found(context: PlanningContext, progress: Progress) -> Progress:
+    """Roll back if the rollout was paused only because the process that saw it fail lacked the earlier template."""
+    is_found = progress.pause is Pause.TEMPLATE_UNKNOWN and members.good_version(context, progress)
+    return _stopped(context, progress) if is_found else progress
+
+
 def _stopped(context: PlanningContext, progress: Progress) -> Progress:
     """Return the progress of a rollout whose template has failed."""
     if progress.state is State.ROLLED_BACK:

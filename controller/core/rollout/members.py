@@ -97,9 +97,7 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
         wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
         if wanted is None:
             return [
-                member
-                for member in members
-                if is_updated(pool, member) or _is_half_changed(pool, member)
+                member for member in members if is_updated(pool, member) or _is_half_changed(member)
             ]
         differing = (
             member
@@ -115,9 +113,9 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
     return context.cached((outdated, *identity(pool, progress)), find)
 
 
-def _is_half_changed(pool: Pool, member: Member) -> bool:
-    """Whether a change in place to the template of the spec has begun on a VM, and has not ended."""
-    return any(created_from(pool.template, one) for one in versions.fingerprints_of(member)[1:])
+def _is_half_changed(member: Member) -> bool:
+    """Whether a change in place, or its rollback, has begun on a VM and has not ended."""
+    return versions.CHANGING in (member.fingerprint or "")
 
 
 def _has_other_image(member: Member, progress: Progress) -> bool:

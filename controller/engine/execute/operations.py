@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import failed_requests, memory_updates
 from controller.core.disruption import disruption_records
+from controller.core.disruption.pace import sender_of
 from controller.core.guard import migration
 from controller.core.guard.proposal import Proposal
 from controller.core.migration.old_vm import failure_kind, failure_subject
@@ -156,6 +157,7 @@ def _remember(
         detail=str(error or ""),
         is_refusal=is_refusal,
         is_forbidden=isinstance(error, Forbidden | Locked),
+        sender=sender_of(work.fleet),
     )
     return replace(progress, memory=memory_updates.after_request(progress.memory, subject, failure))
 
@@ -163,7 +165,14 @@ def _remember(
 def _doubt(work: ExecutionContext, progress: Progress, step: Operate) -> Progress:
     """Remember that a request was not sent, although the scale set may have recorded it."""
     now = work.clock.now
-    failure = FailedRequest(step.instance, step.action, at=now, until=now, is_doubtful=True)
+    failure = FailedRequest(
+        step.instance,
+        step.action,
+        at=now,
+        until=now,
+        is_doubtful=True,
+        sender=sender_of(work.fleet),
+    )
     memory = memory_updates.after_request(progress.memory, step.instance, failure)
     return replace(progress, memory=memory)
 

@@ -292,10 +292,12 @@ async def _await_ready(work: ExecutionContext, scale_set: ScaleSet) -> ScaleSet 
 
     Raises ``Rejected`` if the update failed after Azure had accepted it.
     """
-    waited = 0.0
+    waited, written = 0.0, scale_set
     while waited < READY_SECONDS:
         if scale_set.provisioning_state is ProvisioningState.SUCCEEDED:
-            return scale_set
+            # The plan does not know what others have recorded meanwhile. With the old etag, it cannot overwrite that.
+            known = scale_set if scale_set.tags == written.tags else written
+            return replace(known, provisioning_state=ProvisioningState.SUCCEEDED)
         if scale_set.provisioning_state in _ENDED:
             name, state = work.fleet.ref.name, scale_set.provisioning_state
             raise Rejected(

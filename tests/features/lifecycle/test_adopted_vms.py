@@ -272,3 +272,15 @@ def test_settings_without_effect_are_named() -> None:
     web.edit(operations=[{"id": "patch", "do": "Restart", "members": ["anna"]}])
     web.run(1)
     assert "operation patch leaves out anna" in web.said
+
+
+def test_followed_image() -> None:
+    """If the fleet follows its image, adopted VMs from ``latest`` are replaced when there is a newer version."""
+    web = adopted(
+        template=template("latest"), update=quick(image={"follow": True, "minAgeDays": 0})
+    )
+    web.edit(adoptionPolicy="Replace")
+    web.run(10)
+    assert web.requests == []
+    web.region.publish_image("24.04.202701010")
+    web.until(lambda: web.images == {"24.04.202701010": 3}, minutes=180)

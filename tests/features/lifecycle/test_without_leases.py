@@ -1,0 +1,293 @@
+"""Two controllers that share neither leases nor a state directory work on one fleet."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass, field, replace
+from random import Random
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import pytest
+
+from controller.core.model import tags
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.reconciler import run_pass
+from controller.spec.values import Controller
+from providers.base import PowerOperation, ProvisioningState
+from providers.errors import OutcomeUnknown, Transient
+from providers.middleware import Call, Middleware
+from providers.simulated.world.scenario import BadTemplate
+from tests.engine.altered_provider import TurnTakingProvider
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from controller.core.model.observed import Memory
+    from controller.engine.pass_report import PassReport
+    from providers.base import Provider, ScaleSet, ScaleSetRef, ScaleSetRequest
+    from providers.errors import ProviderError
+    from providers.middleware import Change
+
+T = TypeVar("T")
+RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
+
+
+@dataclass
+class Process:
+    """A daemon, or else one ``reconcile`` after the other. It has only the templates that it has seen itself."""
+
+    web: RunningFleet
+    host: str
+    provider: Provider
+    is_daemon: bool = True
+    store: MemoryTemplateStore = field(default_factory=MemoryTemplateStore)
+    memory: Memory | None = None
+
+    async def one_pass(self) -> PassReport:
+        web = self.web
+        own = Controller(self.host, self.host, is_lasting=self.is_daemon)
+        report = await run_pass(
+            replace(web.fleet, controller=own),
+            self.provider,
+            web.region.clock,
+            memory=self.memory if self.is_daemon else None,
+            services=replace(web.services, templates=self.store),
+        )
+        assert not report.incident, report.incident.trace
+        assert not report.violations, report.violations
+        self.memory = report.memory
+        return report
+
+
+def two(web: RunningFleet, seed: int, *, are_daemons: bool) -> tuple[Process, Process]:
+    """Return a daemon that has managed the fleet so far, and a newcomer. Their requests interleave at random."""
+    provider = TurnTakingProvider(web.provider, turns=Random(seed))
+    first = Process(web, "a", provider, store=web.services.templates, memory=web.memory)
+    return first, Process(web, "b", provider, is_daemon=are_daemons)
+
+
+def run(web: RunningFleet, processes: tuple[Process, ...], seed: int, minutes: int) -> None:
+    """Make passes twice a minute: with seed 0 in turns, otherwise by one process or by all at the same time, at random."""
+    print("seed", seed)  # shown if the test fails
+    turns = Random(seed)
+
+    async def story() -> None:
+        for number in range(2 * minutes):
+            at_random = turns.sample(processes, turns.randint(1, len(processes)))
+            chosen = at_random if seed else [processes[number % len(processes)]]
+            await asyncio.gather(*(process.one_pass() for process in chosen))
+            web.region.clock.advance(30)
+
+    asyncio.run(story())
+
+
+SEEDS = pytest.mark.parametrize(("seed", "are_daemons"), [(0, False), (2, True)])
+
+
+def with_user_data(text: str) -> dict[str, Any]:
+    return template(userData={"inline": text})
+
+
+@dataclass(eq=False)
+class FailingOnce(Middleware):
+    """Fails the first change for which ``applies`` is true. With ``arrives``, Azure carries it out nevertheless."""
+
+    applies: Callable[[Change], bool]
+    error: ProviderError
+    arrives: bool = False
+    has_failed: bool = False
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        if self.has_failed or not self.applies(change):
+            return await call_next()
+        self.has_failed = True
+        if self.arrives:
+            await call_next()
+        raise self.error
+
+
+def records_a_request(change: Change) -> bool:
+    return change.call is Call.PUT_GROUP and "+" in change.request.tags.get(tags.LEAVING, "")
+
+
+def is_restart(change: Change) -> bool:
+    return change.request is PowerOperation.RESTART
+
+
+FAULTS = {
+    "record lost": (records_a_request, OutcomeUnknown("Timeout", "no answer"), False),
+    "answer to record lost": (records_a_request, OutcomeUnknown("Timeout", "no answer"), True),
+    "restart refused": (is_restart, Transient("RetryableError", "try again"), False),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("other", ["daemon", "reconcile", "none"])
+def test_operation_is_sent_once(fault: str, other: str) -> None:
+    """After an error, each VM is restarted exactly once, whether or not another process goes on with it first."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    first, second = two(web, 0, are_daemons=other == "daemon")
+    first.provider = failing = FailingOnce(first.provider, *FAULTS[fault])
+    web.edit(operations=[RESTART])
+    while not failing.has_failed:
+        web.skip(1)
+        asyncio.run(first.one_pass())
+    if other != "none":
+        asyncio.run(second.one_pass())
+    web.skip(4)
+    run(web, (first,), 0, minutes=12)
+    assert web.names("restart") == [vm(1), vm(2)]
+
+
+@SEEDS
+def test_failed_rollout_is_rolled_back(seed: int, *, are_daemons: bool) -> None:
+    """A rollout whose VMs fail is rolled back, although only one process has the earlier template."""
+    web = RunningFleet(replicas=2, update=quick())
+    processes = two(web, seed, are_daemons=are_daemons)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    run(web, processes, seed, minutes=22)
+    assert (web.images, web.disruption_records) == ({OLD: 2}, {})
+
+
+def test_pause_for_a_template_ends() -> None:
+    """If the process without the earlier template sees the failure first and pauses, the other one rolls back."""
+    web = RunningFleet(replicas=2, update=quick())
+    first, second = two(web, 0, are_daemons=True)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    run(web, (second,), 0, minutes=16)
+    assert web.preview().plan.rollouts[0].state == "RolledBack"
+    run(web, (first, second), 0, minutes=8)
+    assert web.images == {OLD: 2}
+
+
+@SEEDS
+def test_rollback_in_place_ends(seed: int, *, are_daemons: bool) -> None:
+    """The process without the earlier template leaves the other's rollback alone, so that it ends without a new VM."""
+    web = RunningFleet(replicas=2, update=quick(0), template=with_user_data("a"))
+    before = {record.tags[tags.TEMPLATE] for record in web.vms.values()}
+    web.edit(template=with_user_data("b"))
+    web.converge()
+    web.command("undo")
+    run(web, two(web, seed, are_daemons=are_daemons), seed, minutes=18)
+    assert {record.tags[tags.TEMPLATE] for record in web.vms.values()} == before
+    assert web.sent("create", "delete") == []
+
+
+@SEEDS
+def test_change_in_place_ends(seed: int, *, are_daemons: bool) -> None:
+    """An edit that one process can make in place, and the other only by new VMs, reaches all VMs within the budget."""
+    web = RunningFleet(replicas=2, update=quick(0), template=with_user_data("a"))
+    processes = two(web, seed, are_daemons=are_daemons)
+    web.edit(template=with_user_data("b"))
+    run(web, processes, seed, minutes=18)
+    assert web.preview().converged
+    assert 1 <= len(web.sent("create")) <= 2
+
+
+@SEEDS
+def test_rollout_keeps_its_budget(seed: int, *, are_daemons: bool) -> None:
+    """A rollout with drains creates one VM for each old one; no request exceeds the surge or takes a VM too many out of service."""
+    web = RunningFleet(update=quick(0, maxSurge=1), drain={"timeoutMinutes": 1})
+    processes = two(web, seed, are_daemons=are_daemons)
+    web.edit(NEW)
+    run(web, processes, seed, minutes=22)
+    assert (web.images, len(web.sent("create"))) == ({NEW: 3}, 3)
+    assert set(web.names("delete")) == {vm(1), vm(2), vm(3)}
+
+
+@SEEDS
+def test_approval_counts_once(seed: int, *, are_daemons: bool) -> None:
+    """Neither process makes a large deletion without an approval, and the same token does not allow a second one."""
+    web = RunningFleet(replicas=14)
+    processes = two(web, seed, are_daemons=are_daemons)
+    web.edit(replicas=2)
+    run(web, processes, seed, minutes=2)
+    assert web.requests == []
+    web.metadata["annotations"] = {"evenkeel/approve": web.preview().plan.approval.token}
+    web.edit()
+    run(web, processes, seed, minutes=4)
+    assert (len(web.vms), len(set(web.names("delete")))) == (2, 12)
+    web.edit(replicas=14)
+    run(web, processes, seed, minutes=4)
+    web.edit(replicas=2)
+    run(web, processes, seed, minutes=2)
+    assert (len(web.vms), len(web.sent("create"))) == (14, 12)
+
+
+@dataclass(eq=False)
+class Overtaken(Middleware):
+    """Azure shows the scale set as Updating after a change, and meanwhile another process changes its tags."""
+
+    meanwhile: Callable[[], None]
+    has_happened: bool = False
+
+    async def put_group(
+        self, ref: ScaleSetRef, request: ScaleSetRequest, *, etag: str | None
+    ) -> ScaleSet:
+        written = await super().put_group(ref, request, etag=etag)
+        if self.has_happened:
+            return written
+        self.has_happened = True
+        self.meanwhile()
+        return replace(written, provisioning_state=ProvisioningState.UPDATING)
+
+
+def test_waiting_pass_overwrites_nothing() -> None:
+    """A pass that waits for the scale set does not write its older plan over what another process has recorded meanwhile."""
+    web = RunningFleet(replicas=2, update=quick())
+    inner = web.provider
+
+    def record() -> None:
+        web.write_tags(web.tags | {tags.LEAVING: "2A"})
+
+    web.provider = Overtaken(inner, record)
+    web.edit(NEW, replicas=3, update=quick(steps=[{"members": 3}]))
+    web.one_pass()
+    assert "2A" in web.tags[tags.LEAVING].split()
+
+
+@dataclass(eq=False)
+class Delayed(Middleware):
+    """Lets something happen after a process has decided on its first request for a single VM, and before Azure gets it."""
+
+    meanwhile: Callable[[], Awaitable[object]]
+    has_happened: bool = False
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        if change.call is Call.OPERATE and not self.has_happened:
+            self.has_happened = True
+            await self.meanwhile()
+        return await call_next()
+
+
+def test_scale_in_can_delete_twice() -> None:
+    """If a VM fails between the decisions of the two, each deletes another VM for the same scale-in, and one is created again."""
+    web = RunningFleet(replicas=4, deletion="Single")
+    first, second = two(web, 0, are_daemons=True)
+    web.missing = 1
+
+    async def fail_and_decide() -> None:
+        web.region.make_unhealthy(vm(2))
+        await second.one_pass()
+
+    first.provider = Delayed(first.provider, fail_and_decide)
+    web.edit(replicas=3)
+    run(web, (first, second), 0, minutes=8)
+    assert (len(set(web.names("delete"))), len(web.sent("create")), len(web.serving)) == (
+        2,
+        1,
+        3,
+    ), web.transcript()
+
+
+def test_extension_can_be_requested_twice() -> None:
+    """Both can request the same extension for a new VM, which then serves as usual."""
+    web = RunningFleet(replicas=1)
+    first, second = two(web, 0, are_daemons=True)
+    first.provider = Delayed(first.provider, second.one_pass)
+    web.edit(replicas=2)
+    run(web, (first,), 0, minutes=5)
+    assert (web.kinds(vm(2)), len(web.serving)) == (["create", "install", "install"], 2)
