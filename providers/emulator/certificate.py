@@ -1,12 +1,15 @@
 """The emulator's CA and server certificate, created at each start.
 
 Only the CA's certificate stays on disk, so that clients can trust it. The CA's key is never written; the server's
-key is only written while it is loaded.
+key is only written while it is loaded. The file keeps the certificates of earlier starts, because these emulators may still run.
 """
 
 from __future__ import annotations
 
+import fcntl
 import ipaddress
+import os
+import re
 import ssl
 import tempfile
 from datetime import timedelta
@@ -25,6 +28,8 @@ CA_FILE = "ca.pem"
 
 # Clients refuse server certificates that are valid for more than 398 days (CA/Browser Forum, Apple).
 _DAYS = 397
+_MOST_KEPT = 100
+_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n")
 
 
 def make_certificates(directory: Path, host: str, now: datetime) -> tuple[Path, ssl.SSLContext]:
@@ -34,7 +39,7 @@ def make_certificates(directory: Path, host: str, now: datetime) -> tuple[Path, 
     the directory is not writable.
     """
     ca_key = ec.generate_private_key(ec.SECP256R1())
-    ca_name = _name("Evenkeel emulator CA")
+    ca_name = _name(f"Evenkeel emulator CA {x509.random_serial_number() % 2**32:08x}")
     ca = (
         _builder(ca_name, ca_name, ca_key.public_key(), now)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -58,8 +63,21 @@ def make_certificates(directory: Path, host: str, now: datetime) -> tuple[Path, 
     )
     directory.mkdir(parents=True, exist_ok=True)
     ca_file = directory / CA_FILE
-    ca_file.write_bytes(ca.public_bytes(serialization.Encoding.PEM))
+    _add_certificate(ca_file, ca.public_bytes(serialization.Encoding.PEM))
     return ca_file.resolve(), _context(own, key)
+
+
+def _add_certificate(ca_file: Path, pem: bytes) -> None:
+    """Put a certificate first. Other emulators may start, and clients may read the file, at the same time."""
+    directory = os.open(ca_file.parent, os.O_RDONLY)
+    try:
+        fcntl.flock(directory, fcntl.LOCK_EX)
+        earlier = _PEM.findall(ca_file.read_bytes()) if ca_file.exists() else []
+        new = ca_file.with_suffix(".new")
+        new.write_bytes(b"".join([pem, *earlier][:_MOST_KEPT]))
+        new.replace(ca_file)
+    finally:
+        os.close(directory)
 
 
 def _context(certificate: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> ssl.SSLContext:

@@ -6,11 +6,15 @@ import json
 import re
 from typing import TYPE_CHECKING
 
+from providers.arm_templates.errors import TemplateError
+from providers.arm_templates.parameter_types import Types
+from providers.arm_templates.values import lowered
 from providers.emulator.http.envelope import content_of
 from providers.emulator.http.routes import segments
 from providers.private_files import make_private_directory, write_private
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from pathlib import Path
 
     from providers.emulator.http.messages import Reply, Request
@@ -57,7 +61,7 @@ def _exchange(request: Request, url: str, reply: Reply) -> dict[str, object]:
         "liveResponse": {
             "statusCode": str(reply.status),
             "headers": dict(reply.headers),
-            "body": _parsed(content_of(reply)),
+            "body": _without_secrets(_parsed(content_of(reply))),
         },
     }
 
@@ -75,8 +79,41 @@ def _without_secrets(value: object) -> object:
     if isinstance(value, dict):
         return {
             name: _HIDDEN if name.lower() in _SECRETS else _without_secrets(inner)
-            for name, inner in value.items()
+            for name, inner in _without_secure_values(value).items()
         }
     if isinstance(value, list):
         return [_without_secrets(inner) for inner in value]
     return value
+
+
+def _without_secure_values(part: dict[str, object]) -> dict[str, object]:
+    """Hide the values of secure parameters and outputs, in a template or in the properties of a deployment."""
+    named = lowered(part)
+    is_deployment = "template" in named or "templatelink" in named
+    if not is_deployment and "contentversion" not in named:
+        return part
+    template = lowered(named.get("template")) if is_deployment else named
+    found = dict(part)
+    for key, entries in part.items():
+        if key.lower() in {"parameters", "outputs"} and isinstance(entries, dict):
+            found[key] = {
+                name: _hidden(entry) if _is_secure(template, key, name) else entry
+                for name, entry in entries.items()
+            }
+    return found
+
+
+def _is_secure(template: Mapping[str, object], section: str, name: str) -> bool:
+    """What the template does not declare properly may be meant as secure."""
+    declaration = lowered(lowered(template.get(section.lower())).get(name.lower()))
+    try:
+        return not declaration or "value" not in Types(template).shown(declaration, None)
+    except TemplateError:
+        return True
+
+
+def _hidden(entry: object) -> object:
+    if not isinstance(entry, dict):
+        return _HIDDEN
+    values = {"value", "defaultvalue", "allowedvalues"}
+    return {name: _HIDDEN if name.lower() in values else inner for name, inner in entry.items()}
