@@ -93,12 +93,17 @@ class BalancerFacts:
 class NetworkFacts:
     """Subnets and load balancers, by ARM id in lower case.
 
-    ``missing`` are those that do not exist. A requested resource that is in none of the three could not be read.
+    ``missing`` are those that do not exist, and their resource groups if these do not exist either. A requested resource that is in none of the three could not be read.
     """
 
     subnets: Mapping[str, SubnetFacts] = field(default_factory=dict)
     balancers: Mapping[str, BalancerFacts] = field(default_factory=dict)
     missing: frozenset[str] = frozenset()
+
+
+def group_of(resource: str) -> str:
+    """Return the ARM id of the resource group of a resource."""
+    return "/".join(resource.split("/")[:5])
 
 
 @dataclass(frozen=True, slots=True)

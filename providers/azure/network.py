@@ -19,7 +19,7 @@ from providers.azure.reading import gather_limited
 from providers.azure.views import decode
 from providers.azure.vm_model import Reference
 from providers.base import BalancerFacts, NetworkFacts, SubnetFacts, balancer_of
-from providers.catalog import NatRule
+from providers.catalog import NatRule, group_of
 from providers.errors import NotFound, ProviderError
 
 if TYPE_CHECKING:
@@ -106,7 +106,12 @@ class _Balancer(msgspec.Struct, frozen=True):
     sku: _Sku = _Sku()
 
 
-_Facts = SubnetFacts | BalancerFacts | None
+class _NoGroup:
+    """The resource does not exist, and neither does its resource group."""
+
+
+_NO_GROUP = _NoGroup()
+_Facts = SubnetFacts | BalancerFacts | _NoGroup | None
 
 
 class NetworkCache:
@@ -154,7 +159,8 @@ class NetworkCache:
                 for key, facts in found.items()
                 if isinstance(facts, BalancerFacts)
             },
-            missing=frozenset(key for key, facts in found.items() if facts is None),
+            missing=frozenset(key for key, facts in found.items() if facts is None)
+            | {one for key in found if found[key] is _NO_GROUP for one in (key, group_of(key))},
         )
 
     async def _known(
@@ -167,6 +173,8 @@ class NetworkCache:
             return facts
         try:
             fresh = await read(resource)
+        except NotFound:
+            return _NO_GROUP
         except ProviderError:
             return _Unreadable()
         # Like free addresses, free ports change with each VM.
@@ -236,16 +244,18 @@ class _NetworkReader:
         return found.value if isinstance(found, _UsagePage) else []
 
     async def _at(self, resource: str, shape: type[T]) -> T | _Implied | None:
-        """Read a resource; None if it does not exist. Raises ``ProviderError``."""
+        """Read a resource; None if its resource group lacks it. Raises ``ProviderError``."""
         answer = await self._connection.get_any(
             resource, {"api-version": NETWORK_API}, region=self._region
         )
         if answer.is_success:
             return decode(answer.body, shape)
         error = error_of(answer, mutation=False, now=self._connection.clock.now)
-        if not isinstance(error, NotFound):
+        if answer.headers.get(IMPLIED):
+            return _Implied()
+        if not isinstance(error, NotFound) or error.code == "ResourceGroupNotFound":
             raise error
-        return _Implied() if answer.headers.get(IMPLIED) else None
+        return None
 
 
 def _nat_rule(rule: _NatRule, balancer: _BalancerProperties) -> NatRule:
@@ -271,7 +281,7 @@ _IMPLIED_SUBNET = SubnetFacts(nat_gateway=True)
 
 
 def _may_exist(subnet: _Facts | _Unreadable) -> bool:
-    return subnet is not None and subnet is not _IMPLIED_SUBNET
+    return subnet not in (None, _NO_GROUP) and subnet is not _IMPLIED_SUBNET
 
 
 def _with_pools(facts: BalancerFacts, pools: Iterable[str]) -> BalancerFacts:

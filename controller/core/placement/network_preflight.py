@@ -16,6 +16,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import nat_ports
 from controller.core.protection.limits import is_observe_only
 from providers.base import NetworkQuestion, balancer_of
+from providers.catalog import group_of
 from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
@@ -190,7 +191,13 @@ def notes(context: PlanningContext) -> Iterator[str]:
 
 def _missing(needs: NetworkNeeds, facts: NetworkFacts) -> Iterator[Blocked]:
     for one in (*needs.subnets, *_balancers(needs.backend_pools)):
-        if one.lower() in facts.missing:
+        if group_of(one).lower() in facts.missing:
+            words = (
+                f"resource group {_name(group_of(one))} does not exist, and so neither does {one}; "
+                "create the group and the network, or correct the template"
+            )
+            yield Blocked(Prevented.NETWORK_MISSING, words)
+        elif one.lower() in facts.missing:
             words = f"{one} does not exist; create it, or use another one in the template"
             yield Blocked(Prevented.NETWORK_MISSING, words)
     for pool in needs.backend_pools:
