@@ -63,7 +63,9 @@ def _handle(emulator: Emulator, request: Request, common: dict[str, str]) -> Rep
         common |= emulator.throttle.charge_graph()
     else:
         common |= emulator.throttle.charge_arm(request.method, subscription)
-    return _handle_within_limits(emulator, request, route, common)
+    reply = _handle_within_limits(emulator, request, route, common)
+    groups.check_listed_group(emulator, request, reply)
+    return reply
 
 
 def _handle_within_limits(

@@ -12,7 +12,7 @@ from providers.base import ScaleSetRef
 from providers.emulator.compute.disk_documents import tier_of
 from providers.emulator.compute.galleries import existing_image
 from providers.emulator.compute.marketplace import IMAGES
-from providers.emulator.compute.marketplace_rules import is_known
+from providers.emulator.compute.marketplace_rules import architecture_of, is_known
 from providers.emulator.http.emulator import GROUP
 from providers.emulator.http.errors import ArmError
 from providers.emulator.http.filters import parse_filter
@@ -135,7 +135,7 @@ def image_version(emulator: Emulator, request: Request) -> Reply:
         {
             "properties": {
                 "hyperVGeneration": "V2",
-                "architecture": "x64",
+                "architecture": architecture_of(_image(request)),
                 "replicaType": "Managed",
                 "disallowed": {"vmDiskType": "Unmanaged"},
                 "automaticOSUpgradeProperties": {"automaticOSUpgradeSupported": True},

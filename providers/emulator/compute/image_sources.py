@@ -11,6 +11,7 @@ from providers.emulator.http.errors import (
     entity_missing,
     required,
 )
+from providers.emulator.http.ids import same_location
 from providers.emulator.http.stored_lookup import resource
 from providers.images import ImageKind
 from providers.simulated.world import error_texts
@@ -36,6 +37,7 @@ class Content:
     size: object
     data_disks: Mapping[object, object]
     version: str | None = None
+    architecture: str = "x64"
 
 
 def source(emulator: Emulator, source_id: object, *types: str) -> dict[str, object]:
@@ -59,6 +61,7 @@ def content_of(emulator: Emulator, document: Mapping[str, object]) -> Content:
             mapping_in(storage, "osDiskImage").get("sizeInGB"),
             {one.get("lun"): one.get("sizeInGB") for one in mappings_in(storage, "dataDiskImages")},
             str(document["name"]),
+            str(mapping_in(definition, "properties").get("architecture") or "x64"),
         )
     os_disk = mapping_in(storage, "osDisk") or properties
     disks = {lun_of(one): one.get("diskSizeGB") for one in mappings_in(storage, "dataDisks")}
@@ -94,7 +97,11 @@ def content_for(
         )
         found = [] if one is None else [one]
     else:
-        found = [one for one in emulator.documents.children(image.name) if not _is_excluded(one)]
+        found = [
+            one
+            for one in emulator.documents.children(image.name)
+            if not _is_excluded(one, location)
+        ]
         found.sort(key=lambda one: [int(part) for part in re.findall(r"\d+", str(one["name"]))])
     usable = [one for one in found if one.get("type") in {IMAGE, VERSION} and _is_in(one, location)]
     if not usable:
@@ -134,9 +141,11 @@ def _from_image(disk: Mapping[str, object], size: object) -> dict[str, object]:
     return {**disk, "createOption": "FromImage", **({"diskSizeGB": wanted} if wanted else {})}
 
 
-def _is_excluded(version: Mapping[str, object]) -> bool:
+def _is_excluded(version: Mapping[str, object], location: str) -> bool:
     profile = mapping_in(mapping_in(version, "properties"), "publishingProfile")
-    return profile.get("excludeFromLatest") is True
+    targets = mappings_in(profile, "targetRegions")
+    here = (one for one in targets if same_location(str(one.get("name")), location))
+    return any(one.get("excludeFromLatest") is True for one in (profile, *here))
 
 
 def _is_in(image: Mapping[str, object], location: str) -> bool:

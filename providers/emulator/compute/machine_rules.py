@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from providers import limits
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.guest_rules import check_os_profile
-from providers.emulator.compute.marketplace_rules import check_image
+from providers.emulator.compute.marketplace_rules import architecture_of, check_image
 from providers.emulator.http.errors import ArmError, required
 from providers.emulator.http.resource_rules import invalid, not_allowed
 from providers.images import ImageKind
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from providers.base import SizeFacts
-    from providers.images import Image
     from providers.simulated.world.scenario import Scenario
 
 _MAX_LUN = 63
@@ -49,22 +48,19 @@ def check_new_machine(
         # Only specialized images need no profile, and those are in galleries.
         raise required("osProfile")
     _check_os_disk_size(os_disk.get("diskSizeGB"), "" if image is None else image.name.lower())
-    _check_architecture(size, image)
     check_fits_size(size, document)
 
 
-def _check_architecture(size: str, image: Image | None) -> None:
+def check_architecture(size: str, architecture: str | None) -> None:
+    """Raise ``ArmError`` if a size cannot run an image with this architecture. None is unknown."""
     facts = size_facts(size)
-    is_arm = (
-        image is not None and image.kind is ImageKind.MARKETPLACE and "arm64" in image.name.lower()
-    )
-    if is_arm and facts is not None and facts.architecture == "x64":
+    if facts is not None and architecture and facts.architecture.lower() != architecture.lower():
         # From memory.
         raise ArmError(
             400,
             "BadRequest",
             f"Cannot create a VM of size '{facts.name}' because this VM size only supports a CPU Architecture of "
-            "'x64', but an image or disk with CPU Architecture 'Arm64' was given.",
+            f"'{facts.architecture}', but an image or disk with CPU Architecture '{architecture}' was given.",
         )
 
 
@@ -91,6 +87,7 @@ def check_fits_size(size: str, document: Mapping[str, object]) -> None:
     facts = size_facts(size)
     if facts is None:
         return
+    check_architecture(size, architecture_of(image_of(document)))
     _check_premium(facts, "osDisk", mapping_in(storage, "osDisk"))
     for disk in disks:
         _check_premium(facts, "dataDisk", disk)

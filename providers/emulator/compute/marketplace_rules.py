@@ -18,6 +18,7 @@ from providers.simulated.world.images import image_of
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from providers.images import Image
     from providers.simulated.world.scenario import Scenario
 
 # Patterns of ``offer:sku`` by publisher, in lower case.
@@ -43,6 +44,13 @@ def is_known(publisher: str, offer: str, sku: str) -> bool:
     if form is None:
         return _OTHER_PUBLISHERS.fullmatch(publisher.lower()) is not None
     return re.fullmatch(form, f"{offer}:{sku}".lower()) is not None
+
+
+def architecture_of(image: Image | None) -> str | None:
+    """The CPU architecture of a marketplace image, by its name; None for other images."""
+    if image is None or image.kind is not ImageKind.MARKETPLACE:
+        return None
+    return "Arm64" if re.search(r"arm64|aarch64|[-_:]arm\b", image.name.lower()) else "x64"
 
 
 def check_image(scenario: Scenario, document: Mapping[str, object], *, has_plan: bool) -> None:

@@ -164,7 +164,7 @@ def _network_profile(record: InstanceRecord) -> dict[str, object]:
     profile = mapping_in(record.document, "networkProfile")
     references = mappings_in(profile, "networkInterfaces")
     if references:
-        return {"networkInterfaces": [copy_document(nic) for nic in references]}
+        return {"networkInterfaces": [_with_primary(nic, len(references)) for nic in references]}
     nics = [part for part in record.resources if is_nic(part.id)]
     if not mappings_in(profile, "networkInterfaceConfigurations"):
         nics = []
@@ -180,6 +180,14 @@ def _network_profile(record: InstanceRecord) -> dict[str, object]:
             for number, part in enumerate(nics)
         ]
     }
+
+
+def _with_primary(nic: Mapping[str, object], count: int) -> dict[str, object]:
+    """``az vm nic add`` needs ``primary``. The only NIC is the primary one, and of several, one was sent as that."""
+    sent = mapping_in(nic, "properties")
+    return copy_document(
+        {**nic, "properties": {**sent, "primary": count == 1 or bool(sent.get("primary"))}}
+    )
 
 
 def _identity(

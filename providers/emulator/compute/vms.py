@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from providers.emulator.compute import availability_sets, image_sources
 from providers.emulator.compute.disk_attaching import Place, hand_over, with_checked_disks
-from providers.emulator.compute.machine_rules import check_new_machine
+from providers.emulator.compute.machine_rules import check_architecture, check_new_machine
 from providers.emulator.compute.vm_bodies import KIND, etag_of, vm_document
 from providers.emulator.compute.vm_changes import store, updated_vm
 from providers.emulator.compute.vm_disks import is_windows
@@ -203,6 +203,7 @@ def _created(emulator: Emulator, request: Request, wanted: WantedVm) -> Reply:
     content = image_sources.content_for(emulator, wanted.document, region.location)
     wanted = replace(wanted, document=image_sources.with_content(wanted.document, content))
     creation = creation_of(request.params["name"], _checked(emulator, request, wanted, region))
+    check_architecture(creation.size, content.architecture if content else None)
     ref = _set_for(emulator, request, wanted, region.location)
     if ref is None:
         ref = ref_in(request, "", region.location)

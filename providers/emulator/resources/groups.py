@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from providers import regions
@@ -33,6 +34,10 @@ if TYPE_CHECKING:
 # Recorded: Retry-After 15 on all of 249 answers.
 _POLL_SECONDS = 15.0
 _MAX_NAME = 90
+_LIST_IN_GROUP = re.compile(
+    r"/*(?P<scope>/subscriptions/[^/]+/resourceGroups/(?P<name>[^/]+))/(?:resources|providers/[^/]+/[^/]+)/?",
+    re.IGNORECASE,
+)
 
 
 def put(emulator: Emulator, request: Request) -> Reply:
@@ -138,6 +143,21 @@ def _check_locks(emulator: Emulator, group_id: str, scope: str) -> None:
             f"{','.join(repr(lock) for lock in inside)}. Please remove the lock and try again.",
             gateway=True,
         )
+
+
+def check_listed_group(emulator: Emulator, request: Request, reply: Reply) -> None:
+    """Raise ``ArmError`` (404) in place of an empty list of a resource group that nothing has created yet."""
+    is_empty = isinstance(reply.body, dict) and reply.body == {"value": []}
+    found = _LIST_IN_GROUP.fullmatch(request.path) if is_empty else None
+    if found is None or emulator.documents.get(found["scope"]) is not None:
+        return
+    # The region can also be filled without ARM: by the scenario, or by the simulated provider.
+    world, scenario = emulator.world, emulator.region.scenario
+    listed = (*scenario.resources, *(subnet.id for subnet in scenario.subnets))
+    if not any(covers(found["scope"], one) for one in chain(listed, world.sets, world.documents)):
+        refusal = group_missing(found["name"])
+        refusal.implied = True
+        raise refusal
 
 
 def _existing(emulator: Emulator, request: Request) -> dict[str, object]:

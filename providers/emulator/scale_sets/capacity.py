@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, cast
 from providers.base import InstanceRequest, Priority
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute import image_sources
+from providers.emulator.compute.machine_rules import check_architecture
 from providers.simulated.world import error_texts, extensions, locks
 from providers.simulated.world.documents import copy_document
 from providers.simulated.world.lifecycle import Phase
@@ -35,16 +36,16 @@ _LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 
 def check_growth(emulator: Emulator, record: ScaleSetRecord, model: SetModel, more: int) -> None:
     """Raise the errors that Azure returns at once for ``more`` VMs: unknown size, quota, size not offered."""
-    facts = size_facts(model.size)
+    facts = size_facts(model.vm_size)
     if facts is None:
-        raise error_texts.size_unknown(model.size)
+        raise error_texts.size_unknown(model.vm_size)
     if not facts.memory_preserving and record.fault_domain_count > 1:
         raise error_texts.size_not_for_flexible(facts.name, record.ref.name)
     if more <= 0:
         return
-    image_sources.with_content(
-        model.profile, image_sources.content_for(emulator, model.profile, record.ref.location)
-    )
+    content = image_sources.content_for(emulator, model.profile, record.ref.location)
+    image_sources.with_content(model.profile, content)
+    check_architecture(model.vm_size, content.architecture if content else None)
     # Azure compares all new VMs together with the quota, and refuses them at once (409).
     all_vms = replace(facts, vcpus=facts.vcpus * more)
     priority = _priority(model)
@@ -115,7 +116,7 @@ def _create_member(emulator: Emulator, record: ScaleSetRecord, model: SetModel) 
         name=name,
         zone=_smallest_zone(record, existing),
         fault_domain=None,
-        size=model.size,
+        size=model.vm_size,
         priority=priority,
         tags={**record.tags, **stamp},
         document=cast("Document", _document(model, content, rng.hexadecimal(12))),

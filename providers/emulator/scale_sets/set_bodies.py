@@ -63,6 +63,23 @@ class SetModel:
     plan: Mapping[str, object] = field(default_factory=dict)
     tagged: bool = False
 
+    @property
+    def is_mix(self) -> bool:
+        """Whether ``skuProfile`` has the sizes."""
+        return self.size.lower() == "mix"
+
+    @property
+    def mixed_sizes(self) -> list[str]:
+        """The sizes in ``skuProfile``, by rank."""
+        rows = mappings_in(mapping_in(self.properties, "skuProfile"), "vmSizes")
+        ranked = sorted(rows, key=lambda row: str(row.get("rank", 0)).zfill(3))
+        return [str(row.get("name")) for row in ranked]
+
+    @property
+    def vm_size(self) -> str:
+        """The size of new VMs. Of a mix, it is always the first."""
+        return next(iter(self.mixed_sizes), self.size) if self.is_mix else self.size
+
     def to_document(self) -> dict[str, object]:
         """The JSON document in which this is stored."""
         return {
@@ -130,8 +147,8 @@ def set_document(emulator: Emulator, record: ScaleSetRecord, version: str) -> di
     if record.zones:
         body["zones"] = list(record.zones)
     if model.size:
-        tier = model.size.partition("_")[0]
-        body["sku"] = {"name": model.size, "tier": tier, "capacity": model.capacity}
+        tier = {} if model.is_mix else {"tier": model.size.partition("_")[0]}
+        body["sku"] = {"name": model.size, **tier, "capacity": model.capacity}
     if version[:10] >= _ETAGS_SINCE:
         body["etag"] = record.shown_etag
     body["properties"] = _properties(emulator, record, model)
@@ -230,7 +247,7 @@ def shown_profile(model: SetModel) -> dict[str, object]:
 
 def _os_disk(model: SetModel, sent: Mapping[str, object]) -> dict[str, object]:
     windows = is_windows(model.profile)
-    facts = size_facts(model.size)
+    facts = size_facts(model.vm_size)
     premium = facts is not None and facts.premium_storage
     disk: dict[str, object] = {
         "osType": "Windows" if windows else "Linux",

@@ -13,6 +13,7 @@ from providers.emulator.http.ids import tags_in
 from providers.emulator.scale_sets.set_bodies import SetModel, properties_to_store
 from providers.simulated.world import error_texts, scale_sets
 from providers.simulated.world.documents import copy_document
+from providers.sizes import size_facts
 
 if TYPE_CHECKING:
     from providers import regions
@@ -58,6 +59,8 @@ def wanted_set(
     model = replace(
         _model(body, properties, model), identity=_identity(body, model, is_patch=is_patch)
     )
+    if model.is_mix:
+        _check_mix(model, is_uniform=is_uniform)
     if is_uniform:
         model = _as_uniform(model, properties, has_zones=bool(request.zones))
     return WantedSet(request, model, is_uniform)
@@ -90,6 +93,16 @@ def _model(
             "profile, or omit 'sku.capacity' and create Virtual Machines in the scale set."
         )
     return model
+
+
+def _check_mix(model: SetModel, *, is_uniform: bool) -> None:
+    if is_uniform:
+        raise error_texts.invalid("The sku 'Mix' needs the orchestration mode Flexible.")
+    if not model.mixed_sizes:
+        raise required("skuProfile.vmSizes")
+    for size in model.mixed_sizes:
+        if size_facts(size) is None:
+            raise error_texts.size_unknown(size)
 
 
 def _identity(

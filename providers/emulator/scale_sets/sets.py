@@ -297,12 +297,12 @@ def check_profile(scenario: Scenario, model: SetModel, before: SetModel) -> None
     if model.profile and not before.profile:
         check_new_machine(
             scenario,
-            model.size,
+            model.vm_size,
             model.profile,
             has_plan=bool(model.plan),
             windows=is_windows(model.profile),
         )
-    elif (model.size, model.profile) != (before.size, before.profile):
+    elif (model.vm_size, model.profile) != (before.vm_size, before.profile):
         if image_of(model.profile) != image_of(before.profile):
             check_image(scenario, model.profile, has_plan=bool(model.plan))
-        check_fits_size(model.size, model.profile)
+        check_fits_size(model.vm_size, model.profile)

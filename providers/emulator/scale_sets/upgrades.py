@@ -158,7 +158,7 @@ def _body(model: SetModel, vm: InstanceRecord) -> dict[str, object]:
         for one in mappings_in(mapping_in(profile, "storageProfile"), "dataDisks")
     }
     properties = {name: profile[name] for name in _COPIED if name in profile}
-    properties["hardwareProfile"] = {"vmSize": model.size}
+    properties["hardwareProfile"] = {"vmSize": model.vm_size}
     # Disks that were attached to this VM alone stay.
     kept = {
         lun: one
@@ -202,4 +202,4 @@ def _for_vms(model: SetModel) -> object:
     """What VMs get from a model. Clients send back the defaults that they were shown, which is no change."""
     profile = without_nulls(shown_profile(model))
     profile.pop("timeCreated", None)
-    return model.size.lower(), profile, model.profile.get("userData"), model.identity
+    return model.vm_size.lower(), profile, model.profile.get("userData"), model.identity

@@ -16,6 +16,10 @@ _NEWER_IN_UNIFORM = (
 
 REASONS: tuple[tuple[str, tuple[str, ...]], ...] = (
     (
+        "A VM always shows which NIC is the primary one, because `az vm nic add` fails otherwise.",
+        (rf"networkProfile\.networkInterfaces\[\]\.properties(\.primary)?` .*{_SHOWN}",),
+    ),
+    (
         "Azure's own answers differ from its documents: a regional VM has the zones `[null]`.",
         (r"VirtualMachineScaleSetVMs_Get answer `zones\[\]` is not of type string",),
     ),

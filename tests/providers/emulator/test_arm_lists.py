@@ -147,7 +147,7 @@ def test_outdated_list() -> None:
 
 def test_empty_list_has_arm_format() -> None:
     """An empty list has ARM's compact format and does not count toward Compute's limits."""
-    client = a_client()
+    client = a_client(resources=(RESOURCE_GROUP,))
     for path in (VMS, SCALE_SETS):
         response = client.get(path)
         assert response.text == '{"value":[]}'

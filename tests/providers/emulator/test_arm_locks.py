@@ -78,7 +78,7 @@ def test_unknown_level() -> None:
 
 def test_unreadable_locks() -> None:
     """A scenario can make locks unreadable for some time."""
-    client = a_client(locks_unreadable=(Window(0, 60),))
+    client = a_client(locks_unreadable=(Window(0, 60),), resources=(RESOURCE_GROUP,))
     refused = client.get(f"{RESOURCE_GROUP}/{LOCKS}")
     assert (refused.status, refused.code) == (403, "AuthorizationFailed")
     client.wait(60)

@@ -45,7 +45,7 @@ def test_version_is_required() -> None:
 )
 def test_compute_versions(version: str, status: int) -> None:
     """Compute supports api-versions from 2019-03-01 to 2026-04-01."""
-    response = a_client().send("GET", VMS, version=version)
+    response = a_client(resources=(VMS,)).send("GET", VMS, version=version)
     assert response.status == status
     if status == 400:
         assert response.code == "NoRegisteredProviderFound"

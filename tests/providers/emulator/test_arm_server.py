@@ -312,6 +312,6 @@ def test_bug_is_reported_without_traceback(tmp_path: Path) -> None:
             assert (answer.status, error["code"]) == (500, "InternalServerError")
             assert error["message"].startswith("Internal error of the emulator: AttributeError at ")
             async with session.get(url + VMS + QUERY, headers=AUTHORIZED) as listed:
-                assert listed.status == 200
+                assert (await listed.json())["error"]["code"] == "ResourceGroupNotFound"
 
     run(story())

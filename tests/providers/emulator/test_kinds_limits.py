@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 def test_empty_lists() -> None:
     """Real types that are not emulated have empty lists; made-up types and missing groups are errors."""
-    owner = Owner()
+    owner = Owner(resources=(RESOURCE_GROUP,))
     for scope in (SUBSCRIPTION_ID, RESOURCE_GROUP):
         assert owner.names(f"{scope}/providers/microsoft.storage/storageAccounts") == []
         assert (
