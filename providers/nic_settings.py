@@ -66,7 +66,7 @@ def _merged_rows(
     earlier: frozenset[str],
     path: str,
 ) -> list[_Document]:
-    rows = []
+    rows: list[_Document] = []
     for name, row in found.items():
         if name in wanted and "properties" in row:
             old, new = mapping_in(row, "properties"), mapping_in(wanted[name], "properties")

@@ -89,43 +89,43 @@ async def _create_and_scale_in(fleet: Fleet, cloud: EmulatedCloud) -> None:
 
 async def _each_call(cloud: EmulatedCloud) -> None:
     provider = cloud.provider
-    await _call(provider.catalog(REF.subscription, REF.location))
+    await attempt(provider.catalog(REF.subscription, REF.location))
     group = await provider.put_group(REF, ZONAL, etag=None)
-    await _call(provider.put_group(REF, ZONAL, etag=None))
-    await _call(provider.put_group(REF, replace(ZONAL, tags={"a": "b"}), etag=group.etag))
+    await attempt(provider.put_group(REF, ZONAL, etag=None))
+    await attempt(provider.put_group(REF, replace(ZONAL, tags={"a": "b"}), etag=group.etag))
     for request in (
         a_request(),
         a_request(),
         a_spot_request("web-000002"),
         a_request("web-000003", "2"),
     ):
-        await _call(provider.create(REF, request))
-    await _call(provider.observe(REF))
+        await attempt(provider.create(REF, request))
+    await attempt(provider.observe(REF))
     cloud.advance(120)
-    await _call(provider.observe(REF, ["web-000001", "web-000009"]))
+    await attempt(provider.observe(REF, ["web-000001", "web-000009"]))
     operations: list[Any] = [
         TagChange({"a": "b"}),
         InstallExtension("agent", {"publisher": "P", "type": "T", "typeHandlerVersion": "1.0"}),
     ]
     for operation in operations:
-        await _call(provider.operate(REF, "web-000001", operation))
+        await attempt(provider.operate(REF, "web-000001", operation))
         cloud.advance(120)
     listing = await provider.observe(REF, (), OrphanQuery("web-"))
     for one in listing.orphans or ():
-        await _call(provider.observe(REF, (), OrphanQuery(named={one.id: "web-000001"})))
-        await _call(provider.sweep(REF, one.id, TagChange({"a": "b"})))
-        await _call(provider.sweep(REF, one.id, SingleDelete()))
+        await attempt(provider.observe(REF, (), OrphanQuery(named={one.id: "web-000001"})))
+        await attempt(provider.sweep(REF, one.id, TagChange({"a": "b"})))
+        await attempt(provider.sweep(REF, one.id, SingleDelete()))
     cloud.add_lock(LockLevel.CAN_NOT_DELETE, REF.instance_id("web-000001"))
-    await _call(provider.observe(REF))
+    await attempt(provider.observe(REF))
     for name in ("web-000001", "web-000002"):
-        await _call(provider.operate(REF, name, SingleDelete()))
-    await _call(provider.delete_group(REF))
-    await _call(provider.delete(REF, ["web-000001", "web-000003"]))
+        await attempt(provider.operate(REF, name, SingleDelete()))
+    await attempt(provider.delete_group(REF))
+    await attempt(provider.delete(REF, ["web-000001", "web-000003"]))
     cloud.advance(120)
-    await _call(provider.delete_group(REF))
+    await attempt(provider.delete_group(REF))
 
 
-async def _call(call: Awaitable[object]) -> None:
+async def attempt(call: Awaitable[object]) -> None:
     """Ignore errors, because error responses are validated, too."""
     try:
         await call

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from tests.harness.conformance.known_differences import PAGE, counted
 from tests.harness.conformance.recordings import VARIABLE, corpus
 
-if TYPE_CHECKING:
-    from pathlib import Path
+CHECKOUT = "EVENKEEL_ARM_SPECS"
 
 
 def the_corpus(what: str, count: int | None = None) -> Path:
@@ -28,3 +27,10 @@ def the_corpus(what: str, count: int | None = None) -> Path:
     if os.environ.get("EVENKEEL_REQUIRE_ALL") == "1":
         pytest.fail(text)
     pytest.skip(text)
+
+
+def the_checkout() -> Path:
+    """Return the checkout of azure-rest-api-specs. No run requires it: a new kind of request fails another test until it is used."""
+    if not os.environ.get(CHECKOUT):
+        pytest.skip(f"the adapter's requests were not validated again: {CHECKOUT} is not set")
+    return Path(os.environ[CHECKOUT])

@@ -1,12 +1,13 @@
 """Microsoft's OpenAPI documents: find operations, and validate bodies.
 
 References are resolved and ``allOf`` is merged. Objects must not have undescribed properties. Enumerations that
-Microsoft marks as extensible (``modelAsString``) accept any string.
+Microsoft marks as extensible (``modelAsString``) accept any string, unless ``is_strict``.
 """
 
 from __future__ import annotations
 
 import json
+import posixpath
 import re
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -24,7 +25,18 @@ _COMMON = {
 }
 _SERVICES = ("compute-2024-07-01", "skus-2021-07-01", "locks-2020-05-01")
 # Parts of a path template that match any number of segments.
-_WIDE = {"{scope}", "{parentResourcePath}", "{resourceType}"}
+_WIDE = {"{scope}", "{parentResourcePath}", "{resourceType}", "{resourceUri}"}
+_CHECKED_OUT = (
+    "authorization",
+    "compute",
+    "monitor",
+    "network",
+    "recoveryservices",
+    "recoveryservicesbackup",
+    "resourcegraph",
+    "resources",
+)
+_GENERIC = r"^/\{resourceId\}$|\{resourceName\}$"
 _KEPT = ("type", "required", "minItems", "maxItems", "uniqueItems", "minimum", "maximum")
 
 
@@ -53,6 +65,7 @@ class OpenApi:
     """The OpenAPI documents in a directory."""
 
     folder: Path
+    is_strict: bool = False
     _documents: dict[str, Any] = field(default_factory=dict)
     _definitions: dict[str, Any] = field(default_factory=dict)
     _errors: dict[str, set[str]] = field(default_factory=dict)
@@ -102,11 +115,14 @@ class OpenApi:
 
     def _document(self, file: str) -> Any:
         if file not in self._documents:
-            path = self.folder / "openapi" / file
+            path = self._path(file)
             self._documents[file] = (
                 json.loads(path.read_text("utf-8-sig")) if path.is_file() else {}
             )
         return self._documents[file]
+
+    def _path(self, file: str) -> Path:
+        return self.folder / "openapi" / file
 
     def _target(self, file: str, reference: str) -> tuple[str, str]:
         document, _, pointer = reference.partition("#")
@@ -136,7 +152,7 @@ class OpenApi:
             # The schema itself, which can contain itself: jsonschema is slow in following references.
             return self._definitions[name]
         made = {name: raw[name] for name in _KEPT if name in raw}
-        if "enum" in raw and not raw.get("x-ms-enum", {}).get("modelAsString", False):
+        if "enum" in raw and (self.is_strict or not raw.get("x-ms-enum", {}).get("modelAsString")):
             made["enum"] = raw["enum"]
         if "items" in raw:
             made["items"] = self._schema(file, raw["items"])
@@ -160,6 +176,52 @@ class OpenApi:
             required += needed
         for name, schema in raw.get("properties", {}).items():
             found[name] = self._schema(file, schema)
+        return found, required
+
+
+class Checkout(OpenApi):
+    """The documents of all versions, in a checkout of Azure/azure-rest-api-specs. It may lack those that are not needed."""
+
+    def find_version(self, method: str, path: str, version: str) -> Described | None:
+        """Return the operation of a request in the documents of its api-version; None if it is not described."""
+        found = [
+            Described(file, method, template, methods[method.lower()])
+            for file in self._files.get(version, ())
+            for template, methods in self._document(file).get("paths", {}).items()
+            if method.lower() in methods
+        ]
+        # The generic operations of Microsoft.Resources fit every path, but only in their own api-version.
+        specific = (one for one in found if not re.search(_GENERIC, one.template))
+        fitting = (one for one in specific if one.pattern.fullmatch(path))
+        return min(fitting, key=lambda one: one.template.count("{scope}"), default=None)
+
+    @cached_property
+    def _files(self) -> dict[str, list[str]]:
+        found: dict[str, list[str]] = {}
+        for service in _CHECKED_OUT:
+            for path in sorted(
+                self.folder.glob(f"specification/{service}/resource-manager/**/stable/*/*.json")
+            ):
+                found.setdefault(path.parent.name, []).append(
+                    path.relative_to(self.folder).as_posix()
+                )
+        return found
+
+    def _path(self, file: str) -> Path:
+        return self.folder / file
+
+    def _target(self, file: str, reference: str) -> tuple[str, str]:
+        document, _, pointer = reference.partition("#")
+        target = posixpath.normpath(f"{posixpath.dirname(file)}/{document}") if document else file
+        assert self._path(target).is_file(), f"{file} refers to {target}, which is missing"
+        return target, pointer
+
+    def _members(self, file: str, raw: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
+        """A type with a discriminator has the properties of the subtype for VMs, which is the only one that is sent."""
+        found, required = super()._members(file, raw)
+        if raw.get("discriminator") == "protectedItemType":
+            subtype = self._document(file)["definitions"]["AzureIaaSVMProtectedItem"]
+            found |= {name: self._schema(file, one) for name, one in subtype["properties"].items()}
         return found, required
 
 

@@ -17,6 +17,7 @@ from tests.providers.region_setup import an_empty_region
 if TYPE_CHECKING:
     from tests.harness.conformance.adapter_traffic import Exchanged
     from tests.harness.conformance.openapi import Described, OpenApi
+    from tests.harness.fakes.fake_arm import SentRequest
 
 _QUOTED = re.compile(r"'[^']*'")
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
@@ -30,7 +31,7 @@ def checked(api: OpenApi, one: Exchanged) -> Compared | None:
     if described is None:
         return None
     name = str(described.raw["operationId"])
-    found = [_query(api, described, one), _request(api, described, one.sent.body)]
+    found = [_query(api, described, one.sent), _request(api, described, one.sent.body)]
     found.append(_answer(api, described, one.reply.status, one.reply.content))
     differences = [
         Difference(name, aspect, how)
@@ -40,9 +41,17 @@ def checked(api: OpenApi, one: Exchanged) -> Compared | None:
     return Compared(len(found), tuple(differences), sum(1 for words in found if words))
 
 
-def _query(api: OpenApi, described: Described, one: Exchanged) -> set[str]:
+def request_errors(api: OpenApi, described: Described, sent: SentRequest) -> set[str]:
+    """Return what is wrong with the query and the body of a request."""
+    parameters = api.parameters(described, "query")
+    missing = {name for name, one in parameters.items() if one.get("required")} - sent.query.keys()
+    errors = _query(api, described, sent) | _request(api, described, sent.body)
+    return errors | {f"`{name}` is required" for name in missing}
+
+
+def _query(api: OpenApi, described: Described, sent: SentRequest) -> set[str]:
     known = {name.lower() for name in api.parameters(described, "query")}
-    return {f"`{name}` is not described" for name in one.sent.query if name.lower() not in known}
+    return {f"`{name}` is not described" for name in sent.query if name.lower() not in known}
 
 
 def _request(api: OpenApi, described: Described, body: Any) -> set[str]:

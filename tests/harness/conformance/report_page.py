@@ -51,6 +51,17 @@ locks 2020-05-01. Properties that are not described there count as errors. Equal
 """
 
 _OFFICIAL = """\
+## Every kind of request
+
+`tests/harness/conformance/golden/requests.tsv` lists each kind of request that the adapter sends to ARM, with the operation against which
+its query and body were validated, in the api-version that is sent. Enumerations accept only the listed values, and each one that a spec can
+choose is sent. The tests fail if the adapter sends a kind that is not in the list, or has a call that `adapter_calls.py` does not reach.
+To validate the requests and write the list, name a checkout of `Azure/azure-rest-api-specs`:
+
+```sh
+EVENKEEL_ARM_SPECS=CHECKOUT EVENKEEL_UPDATE_GOLDEN=1 .venv/bin/pytest tests/harness/conformance/test_requests.py
+```
+
 ## Microsoft's examples
 
 The examples in these documents are sent to an empty region. An answer that a resource is missing counts as accepted.

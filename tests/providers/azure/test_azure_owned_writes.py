@@ -153,7 +153,7 @@ def test_standard_security_is_not_sent(security: dict[str, Any], sent: object) -
     assert (creation.body["properties"].get("securityProfile"), web.plan.drift) == (sent, ())
 
 
-def test_reimage_has_the_data_of_its_own_template() -> None:
+def test_reimage_has_its_own_data() -> None:
     """A reimage sends the custom data that the VM was created with, and not that of the edited spec."""
     web = AzureFleet(
         replicas=2,
