@@ -64,6 +64,7 @@ class RunningDaemon:
     args: list[str]
     directory: Path
     log: Path
+    variables: dict[str, str] = field(default_factory=dict)
     process: subprocess.Popen[bytes] | None = None
     url: str = ""
     _log_start: int = field(default=0)
@@ -75,7 +76,7 @@ class RunningDaemon:
             self.process = subprocess.Popen(
                 evenkeel("run", *self.args, "--listen", "127.0.0.1:0", "--log-format", "json"),
                 cwd=self.directory,
-                env=environment(),
+                env=environment() | self.variables,
                 stderr=out,
                 stdout=out,
             )

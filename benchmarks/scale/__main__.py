@@ -18,7 +18,7 @@ from benchmarks.running_daemon import ROOT
 from benchmarks.scale.parts import side_by_side
 from benchmarks.scale.table import Row, Size, markdown, setting, with_table
 
-STAGES = (("requests", "daemons"), ("process",), ("dry_run",))
+STAGES = (("requests", "daemons"), ("process",), ("replicas",), ("dry_run",))
 """The modules that measure, in the order of the table. Those in virtual time run side by side."""
 
 PARTS = tuple(part for stage in STAGES for part in stage)

@@ -35,7 +35,7 @@ def rows(daemon: RunningDaemon, size: Size) -> Iterator[Row]:
 
 def _status_page(daemon: RunningDaemon) -> Iterator[Row]:
     start = time.monotonic()
-    page = _read(daemon, "/", encoding="identity")
+    page = read(daemon, "/", encoding="identity")
     yield Row("status page, first request", time.monotonic() - start, "s", 0.5, METHOD)
     # A page is cached for a second.
     yield Row("status page, CPU", _cpu_of(daemon, "/", 5, 1.1), "s", 0.1, METHOD)
@@ -43,14 +43,14 @@ def _status_page(daemon: RunningDaemon) -> Iterator[Row]:
 
 
 def _commands(daemon: RunningDaemon, size: Size) -> Iterator[Row]:
-    _, seconds = _get(daemon, "fleets", size.fleets)
+    _, seconds = get(daemon, "fleets", size.fleets)
     yield Row("get fleets, first call", seconds, "s", 1, METHOD)
-    seconds = median(_get(daemon, "fleets", size.fleets)[1] for _ in range(3))
+    seconds = median(get(daemon, "fleets", size.fleets)[1] for _ in range(3))
     yield Row("get fleets", seconds, "s", 1, METHOD)
-    first, seconds = _get(daemon, "instances", size.fleets * size.members)
+    first, seconds = get(daemon, "instances", size.fleets * size.members)
     yield Row("get instances, first page", first, "s", 1, METHOD)
     yield Row("get instances, all pages", seconds, "s", None, METHOD)
-    items = json.loads(_read(daemon, "/api/v1/instances", encoding="identity"))["items"]
+    items = json.loads(read(daemon, "/api/v1/instances", encoding="identity"))["items"]
     if len(items) != size.fleets * size.members:
         raise RuntimeError(f"the list without a limit has only {len(items)} VMs")
 
@@ -63,7 +63,7 @@ def _metrics(daemon: RunningDaemon) -> Iterator[Row]:
     yield Row("/metrics, CPU", seconds, "s", 0.05, f"a scrape every {SCRAPE_SECONDS} s")
 
 
-def _get(daemon: RunningDaemon, kind: str, rows: int) -> tuple[float, float]:
+def get(daemon: RunningDaemon, kind: str, rows: int) -> tuple[float, float]:
     """Run ``evenkeel get``, and return the seconds until its first line and until its end."""
     command, start = evenkeel("get", kind, "--server", daemon.url), time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment()) as process:
@@ -76,7 +76,8 @@ def _get(daemon: RunningDaemon, kind: str, rows: int) -> tuple[float, float]:
     return first, time.monotonic() - start
 
 
-def _read(daemon: RunningDaemon, path: str, encoding: str = "gzip") -> bytes:
+def read(daemon: RunningDaemon, path: str, encoding: str = "gzip") -> bytes:
+    """Return the body of an answer as it was sent."""
     request = urllib.request.Request(daemon.url + path, headers={"Accept-Encoding": encoding})  # noqa: S310 -- loopback
     with urllib.request.urlopen(request, timeout=60) as answer:  # noqa: S310 -- loopback
         return bytes(answer.read())
@@ -88,7 +89,7 @@ def _cpu_of(daemon: RunningDaemon, path: str, times: int, pause: float) -> float
     for _ in range(times):
         time.sleep(pause)
         before = int(counter.read_text(encoding="ascii").split()[0])
-        _read(daemon, path)
+        read(daemon, path)
         # The kernel adds the time of a running thread only when it stops.
         time.sleep(0.01)
         found.append((int(counter.read_text(encoding="ascii").split()[0]) - before) / 1e9)
