@@ -19,7 +19,10 @@ from controller.cli.handlers.run import ServedDescriptions
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.web.api import api_routes
 from controller.web.descriptions import description_routes
+from controller.web.forwarding import Forwarding
+from controller.web.replicas import ALONE, Replicas
 from controller.web.server import application
+from controller.web.status_pages import StatusPages
 from providers.base import LockLevel
 from tests.cli.command_line import Shell
 from tests.cli.golden_transcripts import check_transcript, longest_line
@@ -56,17 +59,21 @@ def small_setup() -> StateSetup:
 
 
 @contextmanager
-def serving(setup: StateSetup, port: int | None = None) -> Iterator[str]:
+def serving(
+    setup: StateSetup, port: int | None = None, replicas: Replicas = ALONE
+) -> Iterator[str]:
     """Serve the API in another thread and yield its URL."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever)
     thread.start()
     clock = SteppedClock(setup)
     routes = (
-        *api_routes(setup.store, clock),
+        *api_routes(setup.store, clock, replicas),
         *description_routes(setup.store, clock, ServedDescriptions()),
     )
-    server = TestServer(application(routes), port=port)
+    pages = StatusPages(setup.store, clock, clock)
+    forwarding = Forwarding(replicas, setup.store, pages.no_answer).middleware()
+    server = TestServer(application(routes, middlewares=[forwarding]), port=port)
     asyncio.run_coroutine_threadsafe(server.start_server(), loop).result(30)
     try:
         yield str(server.make_url("")).rstrip("/")

@@ -122,7 +122,7 @@ def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
         yield _result(items, page, names)
 
 
-def _result(items: Sequence[Item], listing: Item, labels: Container[str] | None) -> ViewResult:
+def _result(items: Sequence[Item], listing: Item, labels: Container[object] | None) -> ViewResult:
     """Return the items of a list with those of its missing fleets that were asked for; ``labels`` None: all."""
     missing = missing_in(listing).items()
     asked = {label: why for label, why in missing if labels is None or label in labels}

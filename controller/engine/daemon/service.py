@@ -347,13 +347,13 @@ class Service:
                 yield SourcedFleet(spec.root, spec.fleet, is_frozen=spec.freeze is not None)
 
     def _wrap_provider(self) -> ProviderWrapper:
+        history, tenure = self._history, self._fleet_lease.tenure
         return Auditor(
             self._trail,
             self._settings.actor,
             simulated=self._composition.region is not None,
             approval_origin=self._approvals.origin,
-            sharing=self._history
-            and HistorySharing(self._history, self._trail, self._fleet_lease.tenure),
+            sharing=HistorySharing(history, self._trail, tenure) if history else None,
             host=self._state.host,
         )
 

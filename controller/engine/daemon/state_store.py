@@ -150,7 +150,12 @@ class StateSnapshot:
         wanted = name.lower()
         found = [one for one in self.fleets if wanted in forms_of(one.name.lower(), one.key)]
         # If a spec names another scale set by mistake, the fleet with this name is the one that has been observed.
-        return max(found, key=lambda one: one.last_plan_report is not None, default=None)
+        # One that another process holds counts as observed, so that all daemons choose the same.
+        return max(
+            found,
+            key=lambda one: one.last_plan_report is not None or not one.has_lease,
+            default=None,
+        )
 
     @property
     def empty_fleets(self) -> frozenset[str]:

@@ -38,7 +38,7 @@ _NOT_CONFIRMED = {
 _NO_REQUEST = "the audit trail has no request that deleted it"
 _WHY = {
     Cause.OUTSIDE: f"{UNKNOWN}: {_NO_REQUEST}. It was deleted or detached by a person, another program, or an Evenkeel process with another audit trail",
-    Cause.OTHER_PROCESS: f"{UNKNOWN}: {_NO_REQUEST}, and the fleet seems to have been reconciled elsewhere meanwhile. Ask the other daemons",
+    Cause.OTHER_PROCESS: f"{UNKNOWN}: {_NO_REQUEST}, and the fleet seems to have been reconciled elsewhere meanwhile. Search the audit trails of the other processes",
     Cause.PROBABLY_EVICTED: f"{_NO_REQUEST}, and Azure deletes Spot VMs when it evicts them. A deletion by a person looks the same",
 }
 _FEWER = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED, Reason.TOMBSTONE})

@@ -197,7 +197,7 @@ def run_service(
     time, reading_clock = VirtualClock(NOW), more.pop("reading_clock", None) or ReadingClock()
 
     async def story() -> tuple[ServiceSetup, T]:
-        with _service_setup(directory, region_provider, speed, **more) as setup:
+        with service_setup(directory, region_provider, speed, **more) as setup:
             stop = asyncio.Event()
             source = open_source(
                 str(directory / "specs"), reading_clock, kind=kind, saved=setup.service.saved_specs
@@ -214,7 +214,7 @@ def run_service(
 
 
 @contextmanager
-def _service_setup(
+def service_setup(
     directory: Path,
     region_provider: SimulatedProvider,
     speed: float,
@@ -222,6 +222,7 @@ def _service_setup(
     counts: PassObserver | None = None,
     **settings: Any,
 ) -> Iterator[ServiceSetup]:
+    """Yield a service that does not run yet, with its state in ``directory``."""
     host, lines, notifier = FakeHost(), RecordedLog(), CountingNotifier({})
     replaced = Host(
         run_in_thread=_run_now,
@@ -244,6 +245,8 @@ def _service_setup(
     )
     if runner := settings.pop("hook_runner", None):
         place = replace(place, services=replace(place.services, hooks=runner(clock)))
+    if templates := settings.pop("templates", None):
+        place = replace(place, services=replace(place.services, templates=templates))
     with locked_directory(directory / "state", this_process("run"), replaced) as state:
         service = _service(place, state, (lines, notifier, counts), **settings)
         yield ServiceSetup(directory, host, provider, service, lines, notifier)
@@ -258,11 +261,12 @@ def _service(
     lines, notifier, counts = observers
     lease = settings.pop("lease", None) or NoLease()
     settings.setdefault("resync_seconds", 60.0)
+    settings.setdefault("actor", "test")
     return Service(
         place,
         lambda _: lease,
         state,
-        ServiceSettings(actor="test", audit=state.path / "audit.jsonl", **settings),
+        ServiceSettings(audit=state.path / "audit.jsonl", **settings),
         log=lines,  # type: ignore[arg-type]  # same methods as PassLog
         notifier=notifier,
         counts=counts,
