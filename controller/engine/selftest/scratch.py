@@ -122,6 +122,12 @@ class Scratch:
         yield self.id(NETWORK), self.body(network)
         yield self.id(BALANCER), self.body(self._balancer(), sku=standard)
 
+    def reservations(self) -> Iterator[tuple[str, Document]]:
+        """Yield the same for a capacity reservation. One of no capacity is free, and VMs can still name it."""
+        zones = self.zones[:1]
+        yield self.id(RESERVATION_GROUP), self.body({}, zones=zones)
+        yield self.reservation, self.body({}, zones=zones, sku={"name": self.size, "capacity": 0})
+
     def template(self, *, is_balanced: bool = False, **more: Json) -> Document:
         """Return a template with these further fields."""
         pools = [self.pool] if is_balanced else []

@@ -239,12 +239,9 @@ class Selftest:
     async def _create_reserved(self) -> Finding:
         await self._empty(NEAR)
         scratch, resources = self._scratch, self._resources
-        group, zones = scratch.id(RESERVATION_GROUP), list(scratch.zones[:1])
-        await resources.create(group, scratch.body({}, zones=zones))
-        # A reservation of no capacity is free, and VMs can still name it.
-        sku: Document = {"name": scratch.size, "capacity": 0}
-        await resources.create(scratch.reservation, scratch.body({}, zones=zones, sku=sku))
-        template = scratch.template(capacityReservationGroup=group)
+        for resource, body in scratch.reservations():
+            await resources.create(resource, body)
+        template = scratch.template(capacityReservationGroup=scratch.id(RESERVATION_GROUP))
         (vm,) = (await self._apply(RESERVED, replicas=1, template=template)).vms
         return await questions.read_reservation_list(scratch, resources, vm.name)
 

@@ -6,10 +6,14 @@ import ast
 import asyncio
 import re
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeGuard
 
+from controller.engine.selftest import questions
+from controller.engine.selftest.cleanup import clean_up
+from controller.engine.selftest.resources import Resources
+from controller.engine.selftest.scratch import PROXIMITY_GROUP, WEB, Scratch, SelftestError
 from providers.azure.http.pipeline import Connection, ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Rates
 from providers.azure.reading import Reader
@@ -36,7 +40,7 @@ from tests.harness.conformance.adapter_traffic import attempt
 from tests.harness.fakes.emulated_azure import ORIGIN, EmulatedCloud
 from tests.harness.fakes.fake_arm import Reply, azure_setup
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, Owner
-from tests.harness.running_fleet import RunningFleet, quick, template, vm
+from tests.harness.running_fleet import SIZES, RunningFleet, quick, template, vm
 from tests.harness.source_files import ROOT
 from tests.providers.lifecycle_contract import with_version
 from tests.providers.region_setup import (
@@ -81,6 +85,7 @@ def all_requests() -> tuple[list[SentRequest], list[str]]:
                 asyncio.run(story(cloud))
             sent += cloud.transport.sent
         sent += asyncio.run(_after_rare_answers())
+        sent += asyncio.run(_of_selftest())
     places = sorted(set(_sending_places()) - reached)
     return sent, [f"{file.removeprefix(f'{ROOT}/')}:{line}" for file, line in places]
 
@@ -224,6 +229,28 @@ async def _deletions(cloud: EmulatedCloud) -> None:
         await provider.operate(REF, name, SingleDelete())
     cloud.advance(400)
     await provider.delete_group(REF)
+
+
+async def _of_selftest() -> list[SentRequest]:
+    """What the self-test sends besides the requests of its fleets."""
+    cloud = EmulatedCloud(throttle=False)
+    provider, resources = cloud.provider, Resources(cloud.provider, cloud.region.clock)
+    scratch = Scratch(SUBSCRIPTION, REF.resource_group, REF.location, "0123abcd", SIZES[0], ("1",))
+    await resources.read(scratch.group_id)
+    near = (scratch.id(PROXIMITY_GROUP), scratch.body({}))
+    for resource, body in (*scratch.network(), near, *scratch.reservations()):
+        await resources.create(resource, body)
+    name = f"{scratch.prefix}{vm(1)}"
+    await provider.put_group(scratch.ref(WEB), ZONAL, etag=None)
+    await provider.create(scratch.ref(WEB), a_request(name, document=a_vm_document()))
+    cloud.advance(400)
+    await questions.read_permissions(resources)
+    await questions.read_protection(scratch, resources, name)
+    await questions.read_reservation_list(scratch, resources, name)
+    with suppress(SelftestError):  # the emulator runs no script
+        await questions.read_nonces(scratch, resources, name, ORIGIN)
+    await clean_up(scratch, provider, resources, say=lambda _: None)
+    return cloud.transport.sent
 
 
 async def _after_rare_answers() -> list[SentRequest]:
