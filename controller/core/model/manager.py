@@ -1,7 +1,8 @@
 """The tag ``evenkeel-manager`` on the scale set: which controller manages the fleet, and by which spec.
 
-It is written with other tags of the scale set, and renewed once in a while. It ends when the controller stops in order, or a
-day after it was last renewed.
+It is written with other tags of the scale set, and renewed once in a while. It has two parts with lives of their own. The
+claim of the controller, ``until``, ends when it stops in order, or a day after it was last renewed. The history of the specs
+stays, because it shows a later process that its spec is outdated, for example that of a restored backup.
 """
 
 from __future__ import annotations
@@ -109,47 +110,47 @@ def new_record(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[st
     if own is None or not own.is_lasting or fleet.is_frozen:
         return {}
     same_spec = record is not None and record.spec == spec_of(fleet)
-    mine = record is not None and record.controller == own.id
-    since = now.replace(microsecond=0)
     if record is not None and same_spec and record.is_valid(now):
-        if not mine or record.until - now > VALID_FOR - RENEW_AFTER:
+        is_fresh = record.until - now > VALID_FOR - RENEW_AFTER
+        if record.controller != own.id or is_fresh:
             return {}
-        since = record.since
-    elif record is not None and same_spec and mine and own.is_shared:
-        since = record.since  # a handover does not make a spec newer
-    new = ManagerRecord(
-        own.id,
-        own.host,
-        spec_of(fleet),
-        fleet.revision,
-        since,
-        now + VALID_FOR,
-        earlier=_earlier(fleet, record),
-    )
+    new = replace(_unclaimed(fleet, own, record, now), until=now + VALID_FOR)
     return {MANAGER: format_record(new)}
 
 
 def with_record(fleet: Fleet, tags: Mapping[str, str], now: datetime) -> dict[str, str]:
     """Add the record of this controller to tags that are written anyway. Only then does a command write its record."""
     own, record = fleet.controller, parse(tags.get(MANAGER))
-    if own is None or not own.is_converging:
+    if own is None or own.is_lasting:
         return {**tags, **new_record(fleet, tags, now)}
-    since, until = now.replace(microsecond=0), now + COMMAND_VALID_FOR
-    if record is not None and record.spec == spec_of(fleet) and record.is_valid(now):
-        if not _is_own(record, own):
-            return dict(tags)
-        since = record.since
-    new = ManagerRecord(
+    new = _unclaimed(fleet, own, record, now)
+    same_spec = record is not None and record.spec == new.spec
+    if not own.is_converging:
+        # A single pass claims nothing, but continues the history of a fleet that nobody claims.
+        is_outdated = record is not None and not same_spec and not record.is_valid(now)
+        return {**tags, MANAGER: format_record(new)} if is_outdated else dict(tags)
+    if record is not None and same_spec and record.is_valid(now) and not _is_own(record, own):
+        return dict(tags)
+    return {**tags, MANAGER: format_record(replace(new, until=now + COMMAND_VALID_FOR))}
+
+
+def _unclaimed(
+    fleet: Fleet, own: Controller, record: ManagerRecord | None, now: datetime
+) -> ManagerRecord:
+    """Return the record with this fleet's spec as the latest, and a claim that has ended."""
+    since = now.replace(microsecond=0)
+    if record is not None and record.spec == spec_of(fleet):
+        since = min(since, record.since)  # a restart or a handover does not make a spec newer
+    return ManagerRecord(
         own.id,
         own.host,
         spec_of(fleet),
         fleet.revision,
         since,
-        until,
-        is_command=True,
+        until=since,
+        is_command=not own.is_lasting,
         earlier=_earlier(fleet, record),
     )
-    return {**tags, MANAGER: format_record(new)}
 
 
 def _earlier(fleet: Fleet, record: ManagerRecord | None) -> tuple[str, ...]:
@@ -165,18 +166,17 @@ def _is_own(record: ManagerRecord, own: Controller) -> bool:
 
 
 def without_record(fleet: Fleet, found: Mapping[str, str]) -> dict[str, str] | None:
-    """Return the tags after this controller has stopped; None if they stay the same.
+    """Return the tags after this controller has stopped and ended its claim; None if they stay the same.
 
     With shared leases, another process of the same controller may continue with an older copy of the specs. So the
-    record of a new spec is valid until all copies should be up to date. The tag ``evenkeel-manager`` stays even then, because it shows a
-    process that it has missed an edit.
+    claim for a new spec is valid until all copies should be up to date. A command starts no history.
     """
     own, record = fleet.controller, parse(found.get(MANAGER))
     if own is None or record is None or not _is_own(record, own):
         return None
-    others = {name: value for name, value in found.items() if name != MANAGER}
-    until = record.since + DELIVERY_TIME
-    if not own.is_shared or record.is_command:
-        return others
-    tags = {**others, MANAGER: format_record(replace(record, until=until))}
+    if record.is_command and not record.earlier:
+        return {name: value for name, value in found.items() if name != MANAGER}
+    has_copies = own.is_shared and not record.is_command
+    until = record.since + DELIVERY_TIME if has_copies else record.since
+    tags = {**found, MANAGER: format_record(replace(record, until=until))}
     return tags if tags != dict(found) else None

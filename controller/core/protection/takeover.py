@@ -85,21 +85,19 @@ def may_change(fleet: Fleet, record: ManagerRecord, now: datetime) -> bool:
 
 
 def _has_missed_edit(own: Controller, record: ManagerRecord, now: datetime) -> bool:
-    """Whether a daemon with the same leases began to use its spec long after this process read another one.
+    """Whether the recorded spec was first used long after this daemon, or the one whose state it has, read another one.
 
-    That stays true when the record ends. Within the delivery time, either of them may have been late.
+    That stays true when the claim ends. Within the delivery time, either of them may have been late.
     """
-    if not own.is_shared or own.id != record.controller or record.is_command:
-        return False
     return own.read_at is not None and own.read_at + DELIVERY_TIME < record.since <= now
 
 
 def _is_replaced(fleet: Fleet, own: Controller, record: ManagerRecord, now: datetime) -> bool:
     """Whether the recorded spec has replaced this one, and this process has not seen that edit being undone.
 
-    For a daemon that stays true when the record ends. Commands leave no lasting record, so they could never clear it.
+    For a daemon that stays true when the claim ends. A command cannot see edits, so it only respects the claim of a daemon.
     """
-    if record.is_command or not (own.is_lasting or record.is_valid(now)):
+    if not own.is_lasting and (record.is_command or not record.is_valid(now)):
         return False
     # The process that made the record may have been late, so that an edit shortly before it can still be the newer one.
     has_seen_edit = own.edited_at is not None and own.edited_at + DELIVERY_TIME >= record.since

@@ -1,6 +1,6 @@
-"""Ends the record of this controller on a scale set when it stops, so that another one can manage the fleet at once.
+"""Ends the claim of this controller on a scale set when it stops, so that another one can manage the fleet at once.
 
-A record that cannot be removed in time expires.
+A claim that cannot be ended in time expires.
 """
 
 from __future__ import annotations

@@ -204,3 +204,18 @@ def test_return_to_an_earlier_spec(own: Controller, until: datetime, may: bool) 
         assert blocked.until is None
         token = blocked.detail.rpartition("evenkeel/approve: ")[2].strip("`")
         assert takeover.may_change(replace(fleet, approval=token), record, NOW)
+
+
+@pytest.mark.parametrize("is_converging", [False, True])
+def test_commands_continue_the_history(is_converging: bool) -> None:
+    """After a command has applied another spec, nobody claims the fleet, and a daemon with the spec before it waits."""
+    daemon = managed()
+    found = manager.without_record(daemon, manager.new_record(daemon, {}, NOW))
+    assert found is not None
+    own = replace(OWN, id="laptop", is_lasting=False, is_converging=is_converging)
+    command = managed(controller=own, spec_digest="e" * 64)
+    found = manager.with_record(command, found, NOW + HOUR)
+    record = manager.parse((manager.without_record(command, found) or found)[tags.MANAGER])
+    assert record is not None
+    assert not record.is_valid(NOW + HOUR)
+    assert not takeover.may_change(daemon, record, NOW + HOUR)

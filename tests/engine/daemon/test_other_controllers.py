@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 import pytest
 
 from controller.core.acceptance.accepted_specs import AcceptedSpec, Freeze, FreezeReason
+from controller.core.model import manager
 from controller.core.model.tags import MANAGER
 from controller.spec.values import Controller, DeletionMode, Fleet
 from providers.simulated.provider import SimulatedProvider
@@ -48,6 +49,11 @@ def size(provider: SimulatedProvider) -> int:
 
 def record(provider: SimulatedProvider) -> str | None:
     return provider.region.world.sets[fleet_with(3).ref.id.lower()].tags.get(MANAGER)
+
+
+def is_claimed(provider: SimulatedProvider) -> bool:
+    found = manager.parse(record(provider))
+    return found is not None and found.is_valid(provider.region.clock.now)
 
 
 def run_for(
@@ -111,9 +117,35 @@ def test_record_ends_with_the_controller() -> None:
     provider = a_provider()
     _, running = run_for(provider, NEW, 6)
     assert running is not None
-    assert record(provider) is None
+    assert not is_claimed(provider)
     run_for(provider, OLD, 3)
     assert size(provider) == 3
+
+
+@pytest.mark.parametrize(
+    ("runs", "has_state"),
+    [
+        pytest.param([(3, 5)], False, id="edit while it ran"),
+        pytest.param([(3,), (5,), (5,)], False, id="edit between restarts"),
+        pytest.param([(4, 5)], True, id="older than the history"),
+    ],
+)
+def test_restored_backup_deletes_nothing(runs: list[tuple[int, ...]], has_state: bool) -> None:
+    """After an orderly stop, a host with the spec from before a scale-out is stalled, also days later."""
+    provider = a_provider()
+    saved_at = provider.region.clock.now if has_state else None
+    for replicas in runs:
+        run_for(provider, OLD, *replicas)
+    provider.region.clock.advance(3 * 24 * 3600)
+
+    async def script(setup: DaemonSetup) -> None:
+        restored = replace(accepted_spec(fleet_with(3)), in_force_since=saved_at)
+        setup.daemon.accept(accepted_specs(restored))
+        await setup.clock.sleep(300)
+
+    setup, _ = run_daemon(script, provider, controller=NEW)
+    (stalled,) = (one for one in setup.state("web").conditions if one.type == "Stalled")
+    assert (size(provider), stalled.reason) == (5, "OtherController")
 
 
 def test_outdated_specs_after_an_orderly_handover() -> None:
@@ -181,7 +213,7 @@ def test_record_stays_while_azure_throttles() -> None:
 
     run_daemon(script, provider, controller=OLD)
     assert provider.region.world.faults.calls == [2]
-    assert record(provider) is not None
+    assert is_claimed(provider)
 
 
 @pytest.mark.slow
@@ -261,7 +293,7 @@ def test_record_after_a_scale_in(mode: DeletionMode, has_ended: bool, is_kept: b
         await setup.clock.sleep(600 if has_ended else 0)
 
     setup, _ = run_daemon(script, provider, controller=OLD)
-    assert (record(provider) is not None) is is_kept
+    assert is_claimed(provider) is is_kept
     assert setup.daemon.kept_records == ({"web": "VMs are being deleted"} if is_kept else {})
 
 
@@ -282,4 +314,4 @@ def test_record_ends_although_azure_is_slow() -> None:
         await setup.until(lambda: setup.converged("web"))
 
     run_daemon(script, provider, controller=OLD, around=SlowUpdates)
-    assert record(provider) is None
+    assert not is_claimed(provider)
