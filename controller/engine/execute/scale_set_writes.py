@@ -278,11 +278,10 @@ async def _write_tags(
 ) -> ScaleSet:
     zones = zones_to_write(work.fleet, scale_set)
     own = work.fleet.controller
+    wanted = manager.with_record(work.fleet, wanted, work.clock.now)
     if work.is_finished and own is not None and own.is_converging:
-        # The command is done with this fleet, and would otherwise remove its record with another update.
+        # The command is done with this fleet, and would otherwise end its claim with another update.
         wanted = manager.without_record(work.fleet, wanted) or wanted
-    else:
-        wanted = manager.with_record(work.fleet, wanted, work.clock.now)
     request = ScaleSetRequest(zones, scale_set.fault_domain_count, wanted)
     return await work.provider.put_group(work.fleet.ref, request, etag=scale_set.etag)
 
