@@ -206,7 +206,7 @@ class GitSource:
                 SourceErrorCode.GIT_REFUSED,
                 f"git does not trust {self.root}, because it belongs to another user than the "
                 f"current one (uid {os.geteuid()}). Change its owner to root or this user, or run `git "
-                f"config --global --add safe.directory {_shown(start)}` as this user",
+                f"config --system --add safe.directory {_shown(start)}` as root",
             )
         if not Path(self.root).exists():
             return _ReadError(

@@ -304,7 +304,7 @@ def test_repository_of_another_user_is_an_error(tmp_path: Path) -> None:
     refused = GitSource(str(checkout))._no_repository(answer, checkout)
     assert refused.code is SourceErrorCode.GIT_REFUSED
     assert (
-        f"git config --global --add safe.directory {shlex.quote(str(checkout))}" in refused.message
+        f"git config --system --add safe.directory {shlex.quote(str(checkout))}" in refused.message
     )
 
 
