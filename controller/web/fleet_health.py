@@ -11,6 +11,7 @@ from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
 from controller.core.protection.suspension import SUSPENDED_FLEET
 from controller.core.rollout.rollout_notes import describe_all
+from controller.core.status.inability import DRY_RUN
 from controller.core.status.spec_match import (
     AVAILABILITY_UNKNOWN,
     DRAINED,
@@ -203,7 +204,7 @@ def _progress(state: FleetState, plan: Plan) -> FleetHealth:
     changes, rollout = _changes(state, plan), describe_all(plan)
     replacements = "VMs are to be replaced" if has_later_changes(plan) else ""
     if (changes or rollout or replacements) and state.report is not None and state.report.dry_run:
-        next_step = "no changes are made, because the daemon runs with --dry-run"
+        next_step = (state.inability or DRY_RUN).detail
         if not state.has_lease:
             next_step = "no changes are made until this process has the lease"
         elif state.is_early_report:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from aiohttp import web
 
+from controller.core.status.inability import DRY_RUN
 from controller.formats.redact import redact_text
 from controller.formats.views.phrases import counted
 from controller.web.api import SPECS_NOT_READ
@@ -65,7 +66,7 @@ def ready_checks(view: StateSnapshot) -> list[Check]:
 def _stopped(view: StateSnapshot) -> str:
     if view.problems:
         return f"no changes are made: {view.problems[0]}"
-    return "no changes are made, because the daemon runs with --dry-run" if view.dry_run else ""
+    return DRY_RUN.detail if view.dry_run else ""
 
 
 def _unobserved(view: StateSnapshot) -> str:

@@ -79,7 +79,7 @@ class PassFacts:
     or not; None means the one in use. ``status`` is None without an observation; ``not_observed`` is then the reason.
     ``freeze`` is set if the spec source freezes the fleet. ``refused`` has conditions that follow from Azure's
     answers to changes, by type; they replace those of the observation. ``scaling`` has the conditions that only
-    fleets with ``autoscale`` have.
+    fleets with ``autoscale`` have. ``inability`` says why this process cannot act on the fleet.
     """
 
     digest: str = ""
@@ -91,6 +91,7 @@ class PassFacts:
     stalled: StopCause | None = None
     refused: tuple[tuple[str, StopCause], ...] = ()
     scaling: tuple[Condition, ...] = ()
+    inability: StopCause | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +146,19 @@ def conditions_after(
     )
 
 
+def with_inability(before: ConditionHistory, why: StopCause, now: datetime) -> ConditionHistory:
+    """The conditions when the process becomes unable to act between two passes, which can be hours apart."""
+    found = _by_type(before.conditions)
+    changes = _by_type(_unable(why, found["Reconciling"]))
+    facts = PassFacts(inability=why)
+    if "Stalled" in changes:
+        changes["NeedsAttention"] = _needs_attention(facts, found | changes, None)
+    for name, one in changes.items():
+        since = _since(found[name], one, now)
+        found[name] = replace(one, since=since, generation=before.observed_generation)
+    return replace(before, conditions=tuple(found.values()))
+
+
 def stop_cause(accepted_spec: AcceptedSpec) -> StopCause | None:
     """Why the spec source freezes a fleet; None if it is not frozen."""
     freeze = accepted_spec.freeze
@@ -197,7 +211,17 @@ def _current(facts: PassFacts) -> Mapping[str, Condition]:
         found |= _by_type(_frozen(facts.freeze, found["Ready"]))
     if facts.stalled is not None:
         found |= _by_type([_true("Stalled", facts.stalled)])
+    if facts.inability is not None:
+        found |= _by_type(_unable(facts.inability, found["Reconciling"]))
     return found
+
+
+def _unable(why: StopCause, reconciling: Condition) -> Iterable[Condition]:
+    """The conditions that change when the process with the lease cannot act."""
+    if reconciling.status is ConditionStatus.TRUE:
+        yield Condition("Reconciling", ConditionStatus.FALSE, why.reason, why.detail)
+    if why.lasting:
+        yield _true("Stalled", why)
 
 
 def _kept(facts: PassFacts, before: Mapping[str, Condition]) -> Mapping[str, Condition]:

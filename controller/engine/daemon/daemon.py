@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.requeue.schedule import NextPass, Urgency, backoff_seconds
+from controller.engine.daemon.ability import update_inability
 from controller.engine.daemon.work_queue import Batch, WorkQueue
 from controller.engine.daemon.worker import PASS_SECONDS, end_records, reconcile_fleet
 from controller.engine.lease.fleet_lease import may_observe
@@ -109,6 +110,7 @@ class Daemon:
         self._started: dict[str, float] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._replaced: set[str] = set()
+        self._unable: set[str] = set()
         self._edits: dict[str, tuple[Batch, float]] = {}
         self._created_at = deps.monotonic_clock.elapsed
         self.parts: dict[str, Callable[[], Coroutine[Any, Any, None]]] = {}
@@ -123,10 +125,7 @@ class Daemon:
         first = not self._deps.store.view().accepted
         before, self._specs = self._specs, {one.key: one for one in accepted.specs}
         self._deps.store.set_accepted_specs(accepted)
-        self._deps.fleet_lease.set_fleets(
-            [key for key, one in self._specs.items() if one.fleet is not None],
-            [key for key, one in self._specs.items() if one.is_only_reported],
-        )
+        self._claim_fleets()
         self._check_readiness()
         self._note_edits(before)
         for key in before.keys() - self._specs.keys():
@@ -154,6 +153,14 @@ class Daemon:
             else:
                 urgent.append(key)
         self._queue_edits(urgent)
+
+    def _claim_fleets(self) -> None:
+        """Claim all fleets, but leave those that this process cannot act on to any daemon that can."""
+        self._unable = {key for key in self._specs if update_inability(self._deps, key)}
+        self._deps.fleet_lease.set_fleets(
+            [key for key, one in self._specs.items() if one.fleet is not None],
+            self._unable | {key for key, one in self._specs.items() if one.is_only_reported},
+        )
 
     def _queue_edits(self, keys: Collection[str]) -> None:
         batch, until = Batch(len(keys)), self._deps.monotonic_clock.elapsed + EDIT_SECONDS
@@ -269,6 +276,8 @@ class Daemon:
             finally:
                 del self._started[entry.key]
                 self.queue.done(entry.key)
+            if bool(update_inability(self._deps, entry.key)) != (entry.key in self._unable):
+                self._claim_fleets()
             # A fleet whose spec was removed during the pass must not be queued again.
             if next_pass is not None and entry.key in self._specs:
                 self._queue_again(entry, next_pass)
@@ -350,7 +359,10 @@ class Daemon:
             now = self._deps.monotonic_clock.elapsed
             for key in moved:
                 batch, until = self._edits.get(key, (None, now))
-                if self._update_held(key) and now < until:
+                if not self._update_held(key):
+                    # Also a failing fleet: its state must show the new holder.
+                    self.queue.add(key, Urgency.RESYNC)
+                elif now < until:
                     self.queue.add(key, Urgency.CHANGE, batch=batch)
             self._resync(moved)
             self._check_readiness()
@@ -397,6 +409,8 @@ class Daemon:
             problem = self._gate.problem()
             before = self._deps.store.view().problems
             self._deps.store.set_problems(*([problem] if problem else []))
+            if bool(before) != bool(problem):
+                self._claim_fleets()
             # Passes made no changes because of the problem, so all fleets are due again.
             if before and not problem:
                 self.reconcile_all()

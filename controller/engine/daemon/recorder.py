@@ -11,11 +11,13 @@ from controller.core.autoscale.history import with_decisions
 from controller.core.model.events import LIFECYCLE
 from controller.core.status.conditions import (
     NOT_OBSERVED_HERE,
+    ConditionHistory,
     PassFacts,
     StopCause,
     conditions_after,
     spec_version,
     stop_cause,
+    with_inability,
 )
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
@@ -59,8 +61,15 @@ class EventRecorder:
         self._log = log
         self._counts = counts
 
+    def set_inability(self, state: FleetState, inability: StopCause | None) -> None:
+        """Record why this process cannot act on a fleet. That it can again is shown by the next pass."""
+        self._store.update_fleet(state.key, inability=inability)
+        if inability and state.has_lease and state.condition_history:
+            history = with_inability(state.condition_history, inability, self._clock.now)
+            self._set_conditions(state, history, ())
+
     def pass_finished(self, state: FleetState, report: PassReport) -> None:
-        """Record a pass. ``state`` is that of the fleet before the pass."""
+        """Record a pass. ``state`` is that of the fleet before the pass, but with its present ``inability``."""
         accepted_spec = state.accepted_spec
         facts = facts_of(
             report,
@@ -70,7 +79,11 @@ class EventRecorder:
         )
         events = events_of(report, state.last_plan_report)
         conditions, scaling = self._scaling(state, report)
-        self._record(state, replace(facts, scaling=conditions), (*events, *scaling))
+        self._record(
+            state,
+            replace(facts, scaling=conditions, inability=state.inability),
+            (*events, *scaling),
+        )
         if self._counts is not None:
             self._counts.pass_finished(state, report)
         if self._log is not None:
@@ -112,8 +125,13 @@ class EventRecorder:
         return conditions, events
 
     def _record(self, state: FleetState, facts: PassFacts, events: Iterable[Event]) -> None:
+        history = conditions_after(state.condition_history, facts, self._clock.now)
+        self._set_conditions(state, history, events)
+
+    def _set_conditions(
+        self, state: FleetState, history: ConditionHistory, events: Iterable[Event]
+    ) -> None:
         now = self._clock.now
-        history = conditions_after(state.condition_history, facts, now)
         changes = events_of_conditions(state.label, state.condition_history, history, now)
         self._store.update_fleet(state.key, condition_history=history)
         self._store.add_events((*events, *changes), now)

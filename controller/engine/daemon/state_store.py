@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from controller.core.model.conditions import Condition
     from controller.core.model.events import Event
     from controller.core.requeue.schedule import Resync
-    from controller.core.status.conditions import ConditionHistory
+    from controller.core.status.conditions import ConditionHistory, StopCause
     from controller.engine.pass_report import PassReport
 
     class _Facts(TypedDict, total=False):
@@ -40,6 +40,8 @@ if TYPE_CHECKING:
         lease_holder: str | None
         has_lease: bool
         is_early_report: bool
+        inability: StopCause | None
+        unreachable: str
         tenure: int
         working: bool
         passes: int
@@ -61,6 +63,8 @@ class FleetState:
     known. ``has_lease``: this process may change the fleet; without the lease, its report can be outdated.
     ``is_early_report``: the last pass only observed, because this process did not have the lease yet.
     ``tenure`` is that of the lease under which ``report`` was made; under a later one, it may be outdated.
+    ``inability`` says why this process cannot act on the fleet, with or without the lease; None if it can.
+    ``unreachable`` is the error with which its observations keep failing, or empty.
     ``working``: a pass is running. ``edited_at`` is when the accepted spec last changed, in seconds of the monotonic clock.
     ``changed_at`` is the same as a time; None if it has not changed since the start. ``read_at`` is when it was first read.
     ``previous_spec`` is the digest of the spec before it, or empty. ``scaling`` has the last day of autoscaling, by pool.
@@ -78,6 +82,8 @@ class FleetState:
     lease_holder: str | None = None
     has_lease: bool = True
     is_early_report: bool = False
+    inability: StopCause | None = None
+    unreachable: str = ""
     tenure: int = 0
     working: bool = False
     passes: int = 0

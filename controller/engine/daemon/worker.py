@@ -6,6 +6,7 @@ Errors are recorded in the state of the fleet and do not affect others.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Protocol
@@ -26,6 +27,7 @@ from controller.core.requeue.schedule import (
     with_jitter,
 )
 from controller.core.scaling.deletion_check import is_disruptive
+from controller.engine.daemon.ability import note_observation, probe, update_inability
 from controller.engine.execute.manager_record import LastPass, after_pass, remove_records
 from controller.engine.execute.outcome import Verb
 from controller.engine.hooks.fenced import fenced_services
@@ -62,6 +64,9 @@ if TYPE_CHECKING:
 
 PASS_SECONDS = 900.0
 """Timeout of a pass. Its longest regular wait, for a new scale set, is a tenth of that."""
+
+PROBE_SECONDS = 60.0
+"""Timeout of the observation that shows whether a fleet that was given up can be reached again."""
 
 SETTLE_SECONDS = 3.5
 """How long after an edit VMs are deleted or disrupted at the earliest.
@@ -159,6 +164,10 @@ async def reconcile_fleet(
     deps.budgets.set_held(entry.key, is_held=is_observed)
     if refusal is not None:
         if not is_observed:
+            if state.unreachable:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(PROBE_SECONDS):
+                        await probe(deps, state, fleet)
             return _skip_pass(deps, state, refusal)
         # Also if the lease arrives during the pass: its last holder may change the fleet after this observation.
         deps = replace(deps, dry_run=True)
@@ -353,7 +362,8 @@ def _record_report(
         last_plan_report=state.last_plan_report if report.plan is None else report,
         passes=report.number,
     )
-    deps.recorder.pass_finished(state, report)
+    note_observation(deps, state, report)
+    deps.recorder.pass_finished(replace(state, inability=update_inability(deps, state.key)), report)
     summary = PassSummary(report.next_pass_seconds, is_in_progress(report), failures)
     scheduled = next_pass(summary, resync, deps.rng.random())
     return _schedule_next(deps, state, scheduled, failures=failures)

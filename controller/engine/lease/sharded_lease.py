@@ -2,7 +2,8 @@
 
 A daemon claims the fleets whose specs it has (see ``claims``). If several know a fleet, the one with the highest
 priority gets it, and the others hand it over. One that can only report a fleet, for example because the spec has moved to
-another team, has a lower priority than all that can manage it. Nothing is configured.
+another team or its state directory cannot be written, has a lower priority than all that can manage it. Among such daemons
+the fleet stays where it is. Nothing is configured.
 
 Version 0.1 divides the fleets by shards alone: the process with the lease on a shard changes its fleets. So all
 processes of later versions share the lease on each shard of their fleets. While one of them has it, no process of
@@ -201,6 +202,9 @@ class DaemonShardLease(ShardLease):
         """Claim these fleets from now on, and no others; the ``reported`` ones only while no daemon can manage them."""
         wanted = frozenset(keys), frozenset(reported)
         if (self._fleets, self.claims.reported) != wanted:
+            if self.claims.reported - wanted[1]:
+                # It has recovered, and may fail again soon.
+                self._settling_since = self.leases.clock.elapsed
             self._fleets, self.claims.reported = wanted
             self._poll_at = 0.0
             self._wake_up.set()
@@ -358,9 +362,12 @@ class DaemonShardLease(ShardLease):
     def _wants(self, key: str) -> bool:
         """Whether to claim a fleet now. A fleet that another process should have is first handed over."""
         daemons = [one for one in self.claims.rivals(key) if one.role == DAEMON]
-        mine = key not in self.claims.reported, priority(shard_of(key), self.leases.holder.id)
+        can_manage, is_sole = key not in self.claims.reported, self.claims.is_sole(key)
+        if can_manage or is_sole:
+            daemons = [one for one in daemons if not only_reports(one, key)]
+        mine = can_manage, priority(shard_of(key), self.leases.holder.id)
         goes_away = key not in self._fleets or any(_priority(key, one) > mine for one in daemons)
-        if self.claims.is_sole(key):
+        if is_sole:
             if goes_away:
                 limit = self.leases.clock.elapsed + self.leases.times.drain_seconds
                 self._handover_until.setdefault(key, limit)
