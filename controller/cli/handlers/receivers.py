@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import socket
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -58,6 +59,7 @@ def start_notifications(
         host=state.host,
         file=state.path / f"notifications{'-simulated' if simulated else ''}.json",
         log=lambda **facts: log.line("notify", composition.clock.now, **facts),
+        host_name=socket.gethostname(),
     )
     templates = composition.services.templates
     if isinstance(templates, DocumentTemplateStore) and templates.is_shared:

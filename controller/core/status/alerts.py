@@ -33,16 +33,25 @@ class Kind(StrEnum):
     ROLLED_BACK = "RolledBack"
     STALLED = "Stalled"
     RETIRING = "Retiring"
+    NEEDS_ATTENTION = "NeedsAttention"
+    NOT_OBSERVED = "NotObserved"
+    NOT_HELD = "NotHeld"
+    INSTANCES_MISSING = "InstancesMissing"
+    DAEMON_IMPAIRED = "DaemonImpaired"
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """One thing that needs a person. ``cause`` tells it from an earlier one of its kind; it is not sent before ``not_before``."""
+    """One thing that needs a person. ``cause`` tells it from an earlier one of its kind.
+
+    It is sent when it has lasted for ``wait``: from ``since`` if that is known, else from when it was first found.
+    """
 
     kind: Kind
     cause: str
     message: str
-    not_before: datetime | None = None
+    wait: timedelta = timedelta(0)
+    since: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,8 +112,9 @@ def _stalled(true: Mapping[str, Condition], freeze: Freeze | None) -> Iterator[A
     if freeze and is_frozen and freeze.token:
         return
     words = freeze.detail if freeze and is_frozen else stalled.message
-    start = stalled.since and stalled.since + STALLED_FOR
-    yield Alert(Kind.STALLED, stalled.reason, f"{stalled.reason}: {words}", start)
+    yield Alert(
+        Kind.STALLED, stalled.reason, f"{stalled.reason}: {words}", STALLED_FOR, stalled.since
+    )
 
 
 def _retiring(true: Mapping[str, Condition]) -> Iterator[Alert]:

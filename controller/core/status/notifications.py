@@ -105,8 +105,6 @@ def _firing(
     key: str, fleet: str, alert: Alert, before: Sent | None, now: datetime
 ) -> Notification | None:
     if before is None:
-        if alert.not_before and now < alert.not_before:
-            return None
         record = Sent(key, alert.kind, fleet, (alert.cause,), now, now)
         return Notification(State.FIRING, record, alert.message)
     is_new = alert.cause not in before.causes

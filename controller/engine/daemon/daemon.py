@@ -157,10 +157,10 @@ class Daemon:
     def _claim_fleets(self) -> None:
         """Claim all fleets, but leave those that this process cannot act on to any daemon that can."""
         self._unable = {key for key in self._specs if update_inability(self._deps, key)}
-        self._deps.fleet_lease.set_fleets(
-            [key for key, one in self._specs.items() if one.fleet is not None],
-            self._unable | {key for key, one in self._specs.items() if one.is_only_reported},
-        )
+        reported = {
+            key for key, one in self._specs.items() if one.fleet is None or one.is_only_reported
+        }
+        self._deps.fleet_lease.set_fleets(self._specs.keys(), self._unable | reported)
 
     def _queue_edits(self, keys: Collection[str]) -> None:
         batch, until = Batch(len(keys)), self._deps.monotonic_clock.elapsed + EDIT_SECONDS

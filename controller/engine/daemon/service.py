@@ -262,6 +262,7 @@ class Service:
         self._log.health(self._health.problem())
         self._log.audit(self._trail)
         self._log.approvals(self._approvals.problem)
+        self.store.set_risks(self._fleet_lease.problem, "")
         if self._watcher is not None:
             self._log.watcher(self._watcher)
             self.store.set_warnings(self._watcher.problems)

@@ -129,6 +129,8 @@ class StateSnapshot:
     ``accepted``: all sources have been read since the start, or could not be read. ``stopping``:
     the daemon is shutting down. ``simulated``: the VMs exist only in a simulated region. ``lease_problem``: why
     no lease could be had since the start, or empty. ``waits_for_passes``: the daemon has started only seconds ago.
+    ``lease_trouble`` says why the lease store fails now, and ``space_warning`` that the volume fills up; both are among
+    the ``warnings``.
     """
 
     version: int
@@ -145,6 +147,8 @@ class StateSnapshot:
     resyncs: tuple[tuple[str, Resync], ...] = ()
     lease_problem: str = ""
     waits_for_passes: bool = True
+    lease_trouble: str = ""
+    space_warning: str = ""
 
     @property
     def is_blank(self) -> bool:
@@ -222,6 +226,8 @@ class StateStore:
     _stopping: bool = False
     _lease_problem: str = ""
     _waits_for_passes: bool = True
+    _lease_trouble: str = ""
+    _space_warning: str = ""
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
     _view: StateSnapshot | None = None
 
@@ -239,7 +245,11 @@ class StateStore:
                 sources=self._sources,
                 log=self._log,
                 problems=self._problems,
-                warnings=self._warnings,
+                warnings=tuple(
+                    filter(None, (*self._warnings, self._lease_trouble, self._space_warning))
+                ),
+                lease_trouble=self._lease_trouble,
+                space_warning=self._space_warning,
                 resyncs=tuple(sorted(self._resyncs.items())),
                 lease_problem=self._lease_problem,
                 waits_for_passes=self._waits_for_passes,
@@ -299,6 +309,12 @@ class StateStore:
         """Set what is unusual about the spec sources, without stopping changes."""
         if sentences != self._warnings:
             self._warnings = sentences
+            self._notify()
+
+    def set_risks(self, lease_trouble: str, space_warning: str) -> None:
+        """Set why the lease store fails, and that the volume fills up; empty if not."""
+        if (lease_trouble, space_warning) != (self._lease_trouble, self._space_warning):
+            self._lease_trouble, self._space_warning = lease_trouble, space_warning
             self._notify()
 
     def set_resync(self, place: str, resync: Resync) -> None:

@@ -139,6 +139,9 @@ async def reconcile_fleet(
     if state is None:
         return None
     if state.accepted_spec.fleet is None:
+        # The lease only decides which of several daemons reports the fleet.
+        holder, tenure = deps.fleet_lease.holder_of(entry.key), deps.fleet_lease.tenure(entry.key)
+        deps.store.update_fleet(entry.key, lease_holder=holder, has_lease=tenure > 0)
         return _skip_pass(deps, state, "its spec is not known")
     # The revision is written to the audit trail and to the tags of new VMs.
     fleet = replace(

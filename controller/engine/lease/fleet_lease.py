@@ -37,6 +37,11 @@ class FleetLease(Protocol):
         ...
 
     @property
+    def problem(self) -> str:
+        """Why the lease store has failed since it was last read; empty if it has not."""
+        ...
+
+    @property
     def start_problem(self) -> str:
         """Why the lease store has not worked yet since the start; empty once it has."""
         ...
@@ -118,7 +123,7 @@ class NoLease:
 
     mutation_seconds = math.inf
     changes = 0
-    start_problem = ""
+    problem = start_problem = ""
 
     def __init__(self, locks: HostLocks | None = None) -> None:
         self._locks = locks

@@ -48,6 +48,7 @@ class ShardLease:
         self.claims = FleetClaims(holds)
         self._records: dict[str, LeaseRecord] = {}
         self._changes = 0
+        self.problem = ""
         self._changed = asyncio.Event()
 
     @property
@@ -166,10 +167,9 @@ class DaemonShardLease(ShardLease):
     ) -> None:
         super().__init__(holds)
         self._report = on_problem
-        self._last_problem = ""
         self._has_worked = False
         self._fleets: frozenset[str] = frozenset()
-        self._had = frozenset[str](), frozenset[str]()
+        self._had = frozenset[str](), frozenset[str](), frozenset[str]()
         self._presence = Presence(holds, many_fleets)
         self._running_passes: Counter[str] = Counter()
         self._handover_until: dict[str, float] = {}
@@ -188,14 +188,14 @@ class DaemonShardLease(ShardLease):
         """Why the lease store has not worked yet; empty once it has, also if other processes hold all fleets."""
         if self._has_worked or not self._fleets:
             return ""
-        return self._last_problem or "the lease store has not been read yet"
+        return self.problem or "the lease store has not been read yet"
 
     def advertise(self, address: str, secret: str) -> None:
         """Publish with each lease how other daemons reach this one. Call it before ``maintain``."""
         self.leases.holder = replace(self.leases.holder, address=address, secret=secret)
 
     def _on_problem(self, problem: str) -> None:
-        self._last_problem = problem
+        self.problem = problem
         self._report(problem)
 
     def set_fleets(self, keys: Collection[str], reported: Collection[str] = ()) -> None:
@@ -277,12 +277,12 @@ class DaemonShardLease(ShardLease):
             return
         try:
             records = await self.read(known)
-            self._last_problem = ""
+            self.problem = ""
             if await self._claim(known):
                 records = await self.read(known)
             wanted = self._fleets - self.claims.reported
             self._presence.read(records, self.claims, (key for key in wanted if not self.has(key)))
-            self._has_worked |= not self._last_problem or bool(self.claims.fleets)
+            self._has_worked |= not self.problem or bool(self.claims.fleets)
         except ProviderError as error:
             self._on_problem(f"the holders of leases cannot be read: {error.message}")
             return
@@ -403,8 +403,10 @@ class DaemonShardLease(ShardLease):
             self._announce()
 
     def _announce(self) -> None:
-        """Notify if this process has gained or lost fleets, or expects other ones."""
-        before, self._had = self._had, (self.fleets, self._presence.expected)
+        """Notify if this process, or all others together, have gained or lost fleets, or if it expects other ones."""
+        own = self.fleets
+        elsewhere = frozenset(filter(self.holder_of, self._fleets - own))
+        before, self._had = self._had, (own, self._presence.expected, elsewhere)
         if before != self._had:
             self.notify_change()
 

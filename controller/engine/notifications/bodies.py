@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.status.alerts import Kind
 from controller.core.status.notifications import State
@@ -24,23 +24,27 @@ _LISTED = 10
 """Alerts that a chat message lists. The others are counted."""
 _IN_ONE_DOCUMENT = 100
 
-_TITLES = {
-    Kind.APPROVAL_NEEDED: "needs an approval",
-    Kind.ROLLED_BACK: "was rolled back",
-    Kind.STALLED: "is stalled",
-    Kind.RETIRING: "uses something that Azure retires",
-}
-_ENDS = {
-    Kind.APPROVAL_NEEDED: "no longer needs an approval",
-    Kind.ROLLED_BACK: "is no longer rolled back",
-    Kind.STALLED: "is no longer stalled",
-    Kind.RETIRING: "no longer uses something that Azure retires",
-}
-_SEVERITIES = {
-    Kind.APPROVAL_NEEDED: "warning",
-    Kind.ROLLED_BACK: "error",
-    Kind.STALLED: "error",
-    Kind.RETIRING: "info",
+
+class _Wording(NamedTuple):
+    """The end of the title while an alert lasts and when it is resolved, and its severity in PagerDuty."""
+
+    firing: str
+    resolved: str
+    severity: str = "error"
+
+
+_WORDINGS = {
+    Kind.APPROVAL_NEEDED: _Wording("needs an approval", "no longer needs an approval", "warning"),
+    Kind.ROLLED_BACK: _Wording("was rolled back", "is no longer rolled back"),
+    Kind.STALLED: _Wording("is stalled", "is no longer stalled"),
+    Kind.RETIRING: _Wording(
+        "uses something that Azure retires", "no longer uses something that Azure retires", "info"
+    ),
+    Kind.NEEDS_ATTENTION: _Wording("needs attention", "no longer needs attention"),
+    Kind.NOT_OBSERVED: _Wording("is not observed", "is observed again"),
+    Kind.NOT_HELD: _Wording("is managed by no daemon", "is managed again"),
+    Kind.INSTANCES_MISSING: _Wording("is short of VMs", "is no longer short of VMs"),
+    Kind.DAEMON_IMPAIRED: _Wording("needs attention", "no longer needs attention", "warning"),
 }
 
 
@@ -73,9 +77,11 @@ def body_of(form: Format, batch: Sequence[Notification], sender: Sender) -> Docu
 
 def _title(one: Notification, sender: Sender) -> str:
     record = one.record
-    words = (_ENDS if one.state is State.RESOLVED else _TITLES)[record.kind]
+    wording = _WORDINGS[record.kind]
+    words = wording.resolved if one.state is State.RESOLVED else wording.firing
+    subject = "Evenkeel on" if record.kind is Kind.DAEMON_IMPAIRED else "Fleet"
     prefix = "" if one.state is State.FIRING else f"{one.state}: "
-    return f"{'[simulated] ' if sender.simulated else ''}{prefix}Fleet {record.fleet} {words}"
+    return f"{'[simulated] ' if sender.simulated else ''}{prefix}{subject} {record.fleet} {words}"
 
 
 def _message(one: Notification) -> str:
@@ -114,7 +120,7 @@ def _pager_duty(one: Notification, sender: Sender) -> Document:
     payload: Document = {
         "summary": f"{_title(one, sender)}: {_message(one)}",
         "source": one.record.key,
-        "severity": _SEVERITIES[one.record.kind],
+        "severity": _WORDINGS[one.record.kind].severity,
         "component": one.record.fleet,
         "class": one.record.kind.value,
     }

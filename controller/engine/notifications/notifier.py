@@ -7,9 +7,11 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from controller.core.status.alerts import FleetAlerts, Kind, find_alerts
+from controller.core.status.alerts import FleetAlerts, Kind
 from controller.core.status.notifications import after_delivery, find_due
+from controller.core.status.outcomes import find_lasting
 from controller.engine.notifications.bodies import batches
+from controller.engine.notifications.current_alerts import alerts_of, alerts_of_daemon
 from controller.engine.notifications.sent_file import read_sent, write_sent
 from controller.engine.notifications.shared_records import SharedRecords
 
@@ -18,7 +20,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from controller.core.status.notifications import Notification, Records
-    from controller.engine.daemon.state_store import FleetState, StateSnapshot
+    from controller.core.status.outcomes import Starts
+    from controller.engine.daemon.state_store import StateSnapshot
     from controller.engine.notifications.receiver import Receiver
     from controller.engine.system.clock import Clock, MonotonicClock
     from controller.engine.system.host import Host
@@ -37,6 +40,7 @@ class Surroundings:
     """What notifications need of the daemon. ``deliver`` returns why a request failed, and ``log`` writes a line.
 
     ``documents`` are those that all daemons share, if there can be several; ``scope`` distinguishes clouds in them.
+    ``host_name`` stands for the fleet in alerts about the daemon itself.
     """
 
     view: Callable[[], StateSnapshot]
@@ -48,6 +52,7 @@ class Surroundings:
     log: Callable[..., None]
     documents: DocumentStore | None = None
     scope: str = ""
+    host_name: str = "localhost"
 
 
 class Notifications:
@@ -57,6 +62,7 @@ class Notifications:
         self._receivers = receivers
         self._around = around
         self._sent: dict[str, Records] = {}
+        self._starts: dict[str, dict[str, Starts]] = {}
         self._writing = asyncio.Lock()
         self._shared = {
             name: SharedRecords(around.documents, name, f"{around.scope} {one.format}")
@@ -89,11 +95,11 @@ class Notifications:
 
     async def _check(self, name: str) -> str:
         """Send what is due, and return the last problem."""
-        around, receiver = self._around, self._receivers[name]
+        around = self._around
         view = around.view()
         if not view.accepted or view.stopping:
             return ""
-        fleets = {one.key: _selected(receiver, alerts_of(one)) for one in view.fleets}
+        fleets = self._lasting(name, view)
         if (shared := self._shared.get(name)) is None:
             return await self._send(name, fleets)
         # A fleet counts as held until its first pass has checked the lease.
@@ -112,6 +118,18 @@ class Notifications:
                 f"cannot share the open alerts of {name} with other daemons: {shared.problem}"
             )
         return problem
+
+    def _lasting(self, name: str, view: StateSnapshot) -> dict[str, FleetAlerts]:
+        """Return the alerts that a receiver wants and that have lasted long enough, by the key of the fleet."""
+        receiver, now, host = self._receivers[name], self._around.clock.now, self._around.host_name
+        fleets = {one.key: _selected(receiver, alerts_of(one, view, now)) for one in view.fleets}
+        fleets[f"daemon/{host}"] = _selected(
+            receiver, alerts_of_daemon(view, host, fleets.values())
+        )
+        before, self._starts[name] = self._starts.get(name, {}), {}
+        for key, found in fleets.items():
+            fleets[key], self._starts[name][key] = find_lasting(found, before.get(key, {}), now)
+        return fleets
 
     async def _send(self, name: str, fleets: Mapping[str, FleetAlerts]) -> str:
         around, receiver = self._around, self._receivers[name]
@@ -143,17 +161,6 @@ class Notifications:
 
     def _warn(self, words: str) -> None:
         self._around.log(warning=True, trouble=words)
-
-
-def alerts_of(state: FleetState) -> FleetAlerts:
-    """Return the alerts of a fleet. Only the daemon that has its lease knows them."""
-    spec = state.accepted_spec
-    found = FleetAlerts(state.label, spec.fleet.labels if spec.fleet else None)
-    if not (state.has_lease and state.conditions) or state.has_new_spec:
-        return replace(found, unknown=frozenset(Kind))
-    plan = state.report.plan if state.report else None
-    alerts, unknown = find_alerts(state.conditions, plan, spec.freeze)
-    return replace(found, alerts=alerts, unknown=unknown)
 
 
 def _selected(receiver: Receiver, fleet: FleetAlerts) -> FleetAlerts:

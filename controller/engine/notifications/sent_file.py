@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 
     from controller.core.status.notifications import Records
 
+_FIRST_KINDS = frozenset({Kind.APPROVAL_NEEDED, Kind.ROLLED_BACK, Kind.STALLED, Kind.RETIRING})
+"""Version 0.2 takes ``receivers`` for damaged if it has other kinds, so these are in ``outcomes``."""
+
 
 def read_sent(path: Path) -> dict[str, Records]:
     """Return the records by receiver. Raises OSError, and ValueError if the file is damaged."""
@@ -28,18 +31,24 @@ def read_sent(path: Path) -> dict[str, Records]:
 def parse_sent(content: bytes) -> dict[str, Records]:
     """Return the records by receiver. Raises ValueError if they are damaged."""
     try:
-        return {
-            name: {(one.key, one.kind): one for one in map(_record, entries)}
-            for name, entries in json.loads(content)["receivers"].items()
-        }
+        document = json.loads(content)
+        sent: dict[str, Records] = {}
+        for name, entries in document["receivers"].items():
+            records = map(_record, [*entries, *document.get("outcomes", {}).get(name, ())])
+            sent[name] = {(one.key, one.kind): one for one in records}
     except (KeyError, TypeError, AttributeError) as error:
         raise ValueError("it has another format") from error
+    return sent
 
 
 def format_sent(sent: Mapping[str, Records]) -> str:
     """Return the records of some receivers as JSON."""
-    receivers = {name: list(map(_entry, records.values())) for name, records in sent.items()}
-    return json.dumps({"formatVersion": "1.0", "receivers": receivers})
+    receivers: dict[str, list[object]] = {name: [] for name in sent}
+    outcomes: dict[str, list[object]] = {name: [] for name in sent}
+    for name, records in sent.items():
+        for one in records.values():
+            (receivers if one.kind in _FIRST_KINDS else outcomes)[name].append(_entry(one))
+    return json.dumps({"formatVersion": "1.0", "receivers": receivers, "outcomes": outcomes})
 
 
 def write_sent(path: Path, sent: Mapping[str, Records]) -> None:

@@ -247,6 +247,8 @@ def service_setup(
         place = replace(place, services=replace(place.services, hooks=runner(clock)))
     if templates := settings.pop("templates", None):
         place = replace(place, services=replace(place.services, templates=templates))
+    if make_lease := settings.pop("make_lease", None):
+        settings["lease"] = make_lease(host)
     with locked_directory(directory / "state", this_process("run"), replaced) as state:
         service = _service(place, state, (lines, notifier, counts), **settings)
         yield ServiceSetup(directory, host, provider, service, lines, notifier)
