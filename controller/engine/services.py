@@ -29,7 +29,7 @@ class HookRunner(Protocol):
     """Calls hooks."""
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
-        """Make all calls in parallel, and return an answer for each within 20 seconds. Raises nothing."""
+        """Make the calls in parallel, and return the answers within a minute; a postponed call has none. Raises nothing."""
         ...
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
 
 MAX_SECONDS = 20
-"""The longest time that the hooks of a pass may take: that of one change under a lease."""
+"""The longest time that a hook may take: that of one change under a lease."""
 
 
 @dataclass(frozen=True, slots=True)

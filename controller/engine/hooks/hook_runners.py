@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -12,9 +13,9 @@ from controller.core.lifecycle.windows_host_names import windows_computer_name
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from controller.core.model.serials import serial_of
 from controller.core.stateful.names import Slot
-from controller.engine.hooks.hook_definition import MAX_SECONDS, not_defined
+from controller.engine.hooks.hook_definition import not_defined
 from controller.engine.hooks.hook_reply import MAX_OUTPUT_BYTES, Reply, failure
-from controller.engine.system.programs import KILL_SECONDS, Capture, run_program
+from controller.engine.system.programs import Capture, place_for, run_program
 from controller.formats.text import whole_seconds
 from providers.moved import forward
 
@@ -30,6 +31,9 @@ if TYPE_CHECKING:
 if not TYPE_CHECKING:  # a type checker would accept any name
     __getattr__ = forward(__name__)
 
+WAIT_SECONDS = 40.0
+"""How long a command waits for a place. The observation of the pass gets older meanwhile."""
+
 _RESULTS = {0: HookResult.DONE, os.EX_TEMPFAIL: HookResult.PENDING}
 
 
@@ -44,22 +48,36 @@ class ConfiguredHooks:
     clock: Clock
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     simulated: bool = False
+    wait_seconds: float = WAIT_SECONDS
+    _postponed: dict[str, list[tuple[str, ...]]] = field(default_factory=dict, init=False)
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
-        """Make all calls in parallel, and return their answers in the same order."""
-        latest = asyncio.get_running_loop().time() + MAX_SECONDS - 2 * KILL_SECONDS
+        """Make the calls in parallel, and return their answers in the same order.
+
+        Commands that find no place in time have no answer, and come first in the next pass.
+        """
+        turns = {one: turn for turn, one in enumerate(self._postponed.pop(fleet.ref.id, ()))}
+        ordered = sorted(calls, key=lambda one: turns.get(_identity(one), len(turns)))
         # Unlike ``gather``, a group that is cancelled waits until all commands have been killed.
         async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(self._answer(fleet, one, latest)) for one in calls]
-        return tuple(task.result() for task in tasks)
+            tasks = {one: group.create_task(self._in_turn(fleet, one)) for one in ordered}
+        if left := [_identity(one) for one in ordered if tasks[one].result() is None]:
+            self._postponed[fleet.ref.id] = left
+        return tuple(filter(None, (tasks[one].result() for one in calls)))
 
-    async def _answer(self, fleet: Fleet, call: HookCall, latest: float) -> HookAnswer:
+    async def _in_turn(self, fleet: Fleet, call: HookCall) -> HookAnswer | None:
         hook = self.definitions.get(call.hook)
         if hook is None:
             return HookAnswer(call, HookResult.UNDEFINED, self.clock.now, not_defined(call.hook))
-        end = min(latest, asyncio.get_running_loop().time() + hook.timeout_seconds)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self.wait_seconds) as waiting, place_for(hook.command):
+                waiting.reschedule(None)
+                return await self._answer(fleet, call, hook)
+        return None
+
+    async def _answer(self, fleet: Fleet, call: HookCall, hook: HookDefinition) -> HookAnswer:
         try:
-            async with asyncio.timeout_at(end):
+            async with asyncio.timeout(hook.timeout_seconds):
                 reply = await self._reply(hook, self._body(fleet, call))
         except TimeoutError:
             reply = failure(f"no answer from {hook.target} within {hook.timeout_seconds:g} s")
@@ -93,6 +111,10 @@ class ConfiguredHooks:
             "simulated": self.simulated,
         }
         return f"{json.dumps(document)}\n".encode()
+
+
+def _identity(call: HookCall) -> tuple[str, ...]:
+    return call.hook, call.phase, call.id
 
 
 def _host_name(fleet: Fleet, call: HookCall) -> str | None:

@@ -22,6 +22,7 @@ from controller.engine.metric_sources.idle_feed import IdleFeed
 from controller.engine.metric_sources.local_sources import ExecSource, FileSource
 from controller.engine.metric_sources.spec_check import has_history, idle_refusal, refusal
 from controller.engine.observe.autoscale import decisions_at
+from controller.engine.system.programs import place_for
 from providers.middleware import Middleware
 
 if TYPE_CHECKING:
@@ -173,7 +174,8 @@ class Sampler:
                     continue
                 due = clock.elapsed + self._interval(feed.definition, values)
                 try:
-                    await self._read(name, fleet, report, rules)
+                    async with place_for(feed.definition.access.command):
+                        await self._read(name, fleet, report, rules)
                 except Exception as error:  # noqa: BLE001 -- the next read may succeed
                     feed.problem = "an internal error occurred; see the log"
                     around.on_error(f"metric {name.metric} of {name.key}", error)

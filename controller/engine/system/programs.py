@@ -1,4 +1,4 @@
-"""Runs a program of the operator, for a hook or a metric.
+"""Runs the programs of the operator, for hooks and metrics, a limited number at a time.
 
 The process is polled. asyncio's subprocesses need a thread each in Python 3.11, and wait for children that keep the
 output open.
@@ -6,18 +6,30 @@ output open.
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import subprocess
-from contextlib import suppress
+import sys
+from collections import defaultdict
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import IO, TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from controller.engine.system.clock import LoopTimer
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import AsyncIterator, Mapping, Sequence
     from pathlib import Path
+
+MAX_PROGRAMS = 32
+"""How many run at once. Small scripts then fit into the memory limit of the shipped manifests."""
+
+MAX_OF_ONE_COMMAND = 24
+"""A command that hangs leaves places to the others."""
+
+REAP_SECONDS = 2.0
 
 KILL_SECONDS = 0.25
 """How long a killed process is waited for."""
@@ -55,6 +67,35 @@ class Finished:
     secrets: tuple[str, ...]
 
 
+class _Pool:
+    """The places of one event loop, and so of one process."""
+
+    def __init__(self) -> None:
+        self.places = asyncio.Semaphore(MAX_PROGRAMS)
+        self.shares: defaultdict[Sequence[str], asyncio.Semaphore] = defaultdict(
+            lambda: asyncio.Semaphore(MAX_OF_ONE_COMMAND)
+        )
+
+
+_pools: WeakKeyDictionary[asyncio.AbstractEventLoop, _Pool] = WeakKeyDictionary()
+_running: set[int] = set()
+"""The ids of the programs whose exit codes are still needed."""
+
+
+@asynccontextmanager
+async def place_for(command: tuple[str, ...]) -> AsyncIterator[None]:
+    """Wait for a place in the pool, in the order of arrival. Call ``run_program`` and start its timeout within the block.
+
+    A hook or a metric without a command needs no place.
+    """
+    if not command:
+        yield
+        return
+    pool = _pools.setdefault(asyncio.get_running_loop(), _Pool())
+    async with pool.shares[command], pool.places:
+        yield
+
+
 async def run_program(
     command: Sequence[str],
     *,
@@ -78,6 +119,7 @@ async def run_program(
         env={name: environment[name] for name in (*INHERITED, *pass_env) if name in environment},
         start_new_session=True,
     )
+    _running.add(process.pid)
     try:
         if stdin is not None and process.stdin is not None:
             # The input is far smaller than the buffer of a pipe, and the program need not read it.
@@ -85,6 +127,7 @@ async def run_program(
                 process.stdin.write(stdin)
         output, errors = await _read(process, capture)
     finally:
+        _running.discard(process.pid)
         await end_process(process)
     code = -signal.SIGKILL if process.returncode is None else process.returncode
     secrets = tuple(line for name in pass_env for line in environment.get(name, "").splitlines())
@@ -127,5 +170,37 @@ async def end_process(process: subprocess.Popen[bytes]) -> None:
         os.killpg(process.pid, signal.SIGKILL)
     for _ in range(10):
         await LoopTimer().sleep(KILL_SECONDS / 10)
-        if process.poll() is not None:
+        if process.poll() is not None and _reap_group(process.pid):
             return
+
+
+def _reap_group(group: int) -> bool:
+    """Reap the killed children of a program, which process 1 inherits. Return whether none is left."""
+    try:
+        while os.waitpid(-group, os.WNOHANG)[0]:
+            pass
+    except ChildProcessError:
+        return True
+    return False
+
+
+async def reap_orphans() -> None:
+    """Reap what else process 1 inherits, such as the background jobs of programs, until this is cancelled."""
+    seen = None
+    while True:
+        await LoopTimer().sleep(REAP_SECONDS)
+        seen = _reap_ended(seen)
+
+
+def _reap_ended(seen: int | None) -> int | None:
+    """Reap the children that have ended, up to one whose exit code may be needed. Return that one, to be ``seen`` next time."""
+    if sys.platform != "linux":
+        return None
+    with suppress(ChildProcessError, ProcessLookupError):
+        while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            pid = ended.si_pid
+            # Threads run git and Azure's tools in this session, and have until the next call to wait for them.
+            if pid in _running or (pid != seen and os.getsid(pid) == os.getsid(0)):
+                return pid
+            os.waitpid(pid, os.WNOHANG)
+    return None

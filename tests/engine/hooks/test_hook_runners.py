@@ -120,15 +120,17 @@ def test_one_failure_affects_no_other_call() -> None:
 
 
 @pytest.mark.slow
+# In virtual time, the wait for a killed process can end before the kernel has removed it.
+@pytest.mark.filterwarnings("ignore:subprocess .* is still running:ResourceWarning")
 def test_hundred_hanging_commands() -> None:
-    """A hundred commands that hang have all failed within 20 seconds."""
+    """Of a hundred commands that hang, two rounds get their whole timeout, and the pass goes on within a minute."""
     clock = VirtualClock(NOW)
     calls = [replace(DRAIN, id=str(number)) for number in range(100)]
     hooks = runner(HookDefinition(command=("sleep", "60")))
     answers = run_in_time_of(clock, hooks.call(FLEET, calls))
-    assert [one.call for one in answers] == calls
+    assert [one.call for one in answers] == calls[:48]
     assert {one.message for one in answers} == {"no answer from sleep within 20 s"}
-    assert 19 < clock.elapsed <= 20
+    assert 40 <= clock.elapsed <= 60
 
 
 @pytest.mark.parametrize("timeout", [0.5, 20])
