@@ -50,6 +50,7 @@ from controller.engine.system.clock import WallClock
 from controller.engine.system.heap import limit_heaps, short_pauses
 from controller.engine.system.log_stream import without_blocking
 from controller.engine.system.passwords import new_password
+from controller.engine.system.programs import reap_orphans
 from controller.engine.system.state_directory import (
     AUDIT_FILE,
     StateDirectoryError,
@@ -76,6 +77,7 @@ from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from datetime import timedelta
 
     from controller.cli.handlers.leases import LeaseOptions
     from controller.cli.options.definitions import ProviderOptions
@@ -122,6 +124,7 @@ class RunRequest:
     allowed_groups: tuple[AllowedGroup, ...] = ()
     access: Access | None = None
     notices: NoticeOptions | None = None
+    audit_retention: timedelta | None = None
     advertise_address: str = ""
 
 
@@ -223,6 +226,7 @@ class _Run:
                 running.callback(notifying.cancel)
             rendering = keep_rendered(service.store, pages, self.composition.monotonic_clock)
             running.callback(asyncio.create_task(rendering).cancel)
+            running.callback(asyncio.create_task(reap_orphans()).cancel)
             completed = await service.run(sources, self._stop)
         return self._code(completed=completed)
 
@@ -290,6 +294,7 @@ class _Run:
             resync_seconds=request.resync_seconds,
             actor=actor_of("evenkeel run", os.environ),
             audit=request.audit or self.state.path / AUDIT_FILE,
+            audit_retention=request.audit_retention,
             dry_run=request.dry_run,
             tokens=request.tokens,
             # Daemons that start together must not make their passes at the same times.

@@ -2,7 +2,7 @@
 
 Other files are next to it. ``FILE.head`` is the anchor, the number and hash of the last record,
 which shows a missing end. ``FILE.lock`` is the lock. ``FILE.000001`` and so on are closed files,
-which are never written or deleted here.
+which are never written, and deleted only by ``expire``.
 
 After a crash, an incomplete last record is moved to a file of its own, and a note records that.
 After any other modification nothing can be written until a person has moved the files away. If the
@@ -23,6 +23,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.engine.audit.hash_chain import CHAIN_START
+from controller.engine.audit.retention import EXPIRED, began_before, expired_files
 from controller.engine.audit.trail_files import (
     PRIVATE,
     TrailFile,
@@ -40,7 +41,7 @@ from providers.shielding import shield
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
-    from datetime import datetime
+    from datetime import datetime, timedelta
     from pathlib import Path
 
     from controller.engine.audit.hash_chain import Anchor, Record
@@ -155,7 +156,8 @@ class Trail:
             # More may have been added while these were written.
             del self._delayed[: len(delayed)]
             self._failing_since = None
-            self._rotate(file)
+            if file.size >= self._part_bytes:
+                self._rotate()
         return records[len(records) - len(bodies) :]
 
     async def record(self, body: Document) -> Record:
@@ -172,6 +174,32 @@ class Trail:
     def record_later(self, body: Document) -> None:
         """Keep a record that cannot be written now. It is written before the next one."""
         self._delayed.append({**body, "late": True})
+
+    def expire(self, retention: timedelta) -> None:
+        """Remove the closed files whose records are all older than ``retention``. Raises ``TrailError``.
+
+        A note comes first, so that the removal cannot be taken for a modification. A file that fills slowly is closed
+        when it is as old as the retention.
+        """
+        before = self.now() - retention
+        with self._mutex, self._locked(LOCK_TIMEOUT_SECONDS):
+            file = self._open_file()
+            try:
+                for old, last in list(expired_files(self.path, before)):
+                    sentence = (
+                        f"{old.name} is removed: its records are from before {time_text(before)}"
+                    )
+                    self._write(file, [self._note(EXPIRED, sentence, last=last)])
+                    old.unlink()
+                    sync_directory(self.path)
+                if began_before(self.path, before):
+                    self._rotate()
+            except OSError as error:
+                self._close_file()
+                words = (
+                    f"old files of the audit trail {self.path} cannot be removed ({error.strerror})"
+                )
+                raise TrailError(words) from error
 
     def close(self) -> None:
         """Write the remaining records if possible, and close the files."""
@@ -288,14 +316,12 @@ class Trail:
             unreported.rename(kept)
             self.messages.append(f"{self.path}: {sentence}")
 
-    def _rotate(self, file: TrailFile) -> None:
-        """Close a full file and create the next one.
+    def _rotate(self) -> None:
+        """Close the file and create the next one.
 
         The records are already on disk. If the next file cannot be created, the next record raises
         the error.
         """
-        if file.size < self._part_bytes:
-            return
         self._close_file()
         with contextlib.suppress(OSError, TrailError):
             self.path.rename(closed_path(self.path, self._number))

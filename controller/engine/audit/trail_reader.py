@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.audit.records import OBSERVATION
 from controller.engine.audit.hash_chain import CHAIN_START, Anchor, ChainBreak, check_chain
+from controller.engine.audit.retention import EXPIRED
 from controller.engine.audit.trail_files import closed_files, companion_file, read_head, read_lines
 
 if TYPE_CHECKING:
@@ -68,10 +69,12 @@ class _Reader:
     observations: list[Record] = field(default_factory=list)
     incomplete: str = ""
     first: int = 0
+    first_place: str = ""
+    expired: set[str] = field(default_factory=set)
 
     def see(self, place: str, record: Record) -> None:
         """Add a record, and check it against the previous ones."""
-        self.first = self.first or record.seq
+        self.first, self.first_place = self.first or record.seq, self.first_place or place
         name, _, number = place.rpartition(":")
         if (record.kind == "header") is not (number == "1"):
             message = "a file must begin with a header, and have only one"
@@ -84,6 +87,8 @@ class _Reader:
             self._add_result(place, record)
         elif record.kind == OBSERVATION:
             self.observations.append(record)
+        elif record.kind == "note" and record.body.get("what") == EXPIRED:
+            self.expired.add(str(record.body.get("last")))
 
     def _add_result(self, place: str, record: Record) -> None:
         asked = record.body.get("intent")
@@ -117,7 +122,7 @@ def verify_trail(
     """Read a trail with its closed files. Raises OSError if the trail does not exist.
 
     ``heads`` are anchors that were kept elsewhere. ``archived``: older files were moved away, so
-    the trail may start with any record.
+    the trail may start with any record. Otherwise it may start only where a note says that its retention has cut it.
     """
     # The anchor is read first, because a running writer may be ahead of it, but never behind.
     head = read_head(path)
@@ -129,12 +134,20 @@ def verify_trail(
         anchors=[*([head] if head else []), *heads],
         see=reader.see,
     )
+    first = found.first.seq if found.first else 0
+    start_notes = [_MOVED_AWAY] if first > 1 and not archived else []
+    if found.first and str(start := Anchor(first - 1, found.first.prev)) in reader.expired:
+        found = replace(
+            found,
+            breaks=tuple(one for one in found.breaks if one.place != reader.first_place),
+            missing_anchors=tuple(one for one in found.missing_anchors if one != start),
+        )
+        start_notes = [f"records 1 to {start.seq} were removed after their retention"]
     # Missing or modified records cause further errors, which are left out.
     breaks = [
         *(found.breaks or reader.breaks),
         *_anchor_breaks(path, head, heads, found.missing_anchors),
     ]
-    first = found.first.seq if found.first else 0
     return TrailVerification(
         files=tuple(one.name for one in files),
         records=found.records,
@@ -145,7 +158,7 @@ def verify_trail(
         observations=tuple(reader.observations),
         notes=(
             *([reader.incomplete] if reader.incomplete else []),
-            *([_MOVED_AWAY] if first > 1 and not archived else []),
+            *start_notes,
         ),
     )
 

@@ -15,7 +15,8 @@ from controller.engine.audit.auditor import Auditor
 from controller.engine.audit.deletion_lookup import DeletionLookup
 from controller.engine.audit.history_sharing import HistorySharing
 from controller.engine.audit.history_store import history_beside_leases
-from controller.engine.audit.trail import Trail, Writer
+from controller.engine.audit.retention import space_warning
+from controller.engine.audit.trail import Trail, TrailError, Writer
 from controller.engine.daemon.approvals import Approvals
 from controller.engine.daemon.daemon import DRAIN_SECONDS, HEARTBEAT_SECONDS, ChangeGate, Daemon
 from controller.engine.daemon.last_good_specs import LastGoodSpecs
@@ -43,6 +44,7 @@ from providers.errors import ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
+    from datetime import timedelta
     from pathlib import Path
 
     from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs
@@ -67,6 +69,9 @@ MAX_SHUTDOWN_SECONDS = 20.0
 FIRST_SEARCH_SECONDS, SEARCH_SECONDS = 60.0, 3600.0
 """When subscriptions are searched for fleets without a spec: after the specs have been read, and from then on."""
 
+UPKEEP_SECONDS = 600.0
+"""How often the retention of the audit trail is applied and its free space is checked."""
+
 CHECK_SECONDS = 10.0
 """Time between two checks while there is no problem. After a problem, each call checks again."""
 
@@ -80,7 +85,8 @@ class ServiceSettings:
     the jitter. ``controller`` is recorded on the scale sets; None records nothing and ignores other controllers.
     The status page and the probes expect a heartbeat every two seconds. With a ``lister``, subscriptions are searched
     for fleets that no spec names. ``hooks`` are the names of those that are defined. ``metrics`` are read for autoscaling.
-    ``watch`` is used where there are too many fleets to observe each at the resync interval.
+    ``watch`` is used where there are too many fleets to observe each at the resync interval. Without ``audit_retention``,
+    no record is removed.
     """
 
     resync_seconds: float
@@ -96,6 +102,7 @@ class ServiceSettings:
     hooks: frozenset[str] = frozenset()
     metrics: MetricSettings = field(default_factory=MetricSettings)
     watch: FleetWatch | None = None
+    audit_retention: timedelta | None = None
 
 
 class Service:
@@ -151,6 +158,7 @@ class Service:
         self._fleet_names: frozenset[str] = frozenset()
         self._summary: tuple[StateSnapshot | None, str] = (None, "")
         self._reloading = False
+        self._space_warning = ""
         self._watcher: SpecWatcher | None = None
         self._search = (
             None
@@ -172,6 +180,8 @@ class Service:
             workers=settings.workers,
             heartbeat_seconds=settings.heartbeat_seconds,
         )
+        if not settings.dry_run:
+            self.daemon.parts["audit upkeep"] = self._keep_up_trail
         if settings.watch is not None:
             watch = partial(settings.watch.run, self.deps, self.daemon.queue, self._warn)
             self.daemon.parts["summaries"] = watch
@@ -262,7 +272,7 @@ class Service:
         self._log.health(self._health.problem())
         self._log.audit(self._trail)
         self._log.approvals(self._approvals.problem)
-        self.store.set_risks(self._fleet_lease.problem, "")
+        self.store.set_risks(self._fleet_lease.problem, self._space_warning)
         if self._watcher is not None:
             self._log.watcher(self._watcher)
             self.store.set_warnings(self._watcher.problems)
@@ -373,6 +383,22 @@ class Service:
 
     def _trail_problem(self) -> str | None:
         return None if self._settings.dry_run else self._trail.problem() or None
+
+    async def _keep_up_trail(self) -> None:
+        """Apply the retention, and warn long before the volume is full."""
+        retention, host = self._settings.audit_retention, self._state.host
+        while True:
+            # While the clock is not trusted, records could look older than they are.
+            if retention is not None and self._composition.clock_problem() is None:
+                try:
+                    await host.run_until_done(partial(self._trail.expire, retention))
+                except TrailError as error:
+                    self._log.line("audit", warning=True, told=str(error))
+            warning = space_warning(self._trail.path, host.free_bytes)
+            if warning and warning != self._space_warning:
+                self._log.line("audit", warning=True, told=warning)
+            self._space_warning = warning
+            await self._composition.monotonic_clock.sleep(UPKEEP_SECONDS)
 
     async def _log_without_spec(self, search: SubscriptionSearch) -> None:
         """Log the fleets that no spec names, in the subscriptions of all specs."""

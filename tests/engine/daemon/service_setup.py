@@ -55,6 +55,7 @@ class FakeHost:
 
     offset: timedelta = timedelta(0)
     disk_checks: int = 0
+    free: int = _FREE_BYTES
 
     @property
     def now(self) -> datetime:
@@ -69,9 +70,9 @@ class FakeHost:
         await WallClock().sleep(seconds)
 
     def free_bytes(self, _directory: Path) -> int:
-        """Return enough space, and count the call."""
+        """Return the free space, and count the call."""
         self.disk_checks += 1
-        return _FREE_BYTES
+        return self.free
 
 
 @dataclass
