@@ -32,7 +32,7 @@ from providers.errors import Throttled, Transient
 from providers.leases import Holder
 from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
 from providers.simulated.world.clock import VirtualClock
-from providers.simulated.world.scenario import BadTemplate
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit, HealthFault
 from tests.engine.daemon.daemon_setup import accepted_spec, accepted_specs, fleet_named
 from tests.engine.daemon.service_setup import FakeHost, ServiceSetup, run_service
 from tests.engine.daemon.test_unable_daemons import Network, Replicas
@@ -91,6 +91,37 @@ def test_observations_fail(tmp_path: Path) -> None:
         assert inbox.states() == ["Firing NotObserved", "Resolved NotObserved"]
 
     run_service(tmp_path, script, around=Network)
+
+
+def test_unhealthy_vm(tmp_path: Path) -> None:
+    """A VM that is unhealthy and that nothing repairs is sent once, and not again as a missing one."""
+
+    async def script(setup: ServiceSetup) -> None:
+        setup.spec("web", 2)
+        with (tmp_path / "specs" / "web.yaml").open("a") as file:
+            file.write("    health: {protocol: http, port: 8080, path: /healthz}\n")
+        inbox = Inbox(setup)
+        with inbox.running():
+            await inbox.sleep(60 * MINUTE)
+        assert inbox.states() == ["Firing NeedsAttention"]
+        assert "web-000001" in inbox.got[0][1].message
+
+    run_service(tmp_path, script, scenario={"unhealthy": (HealthFault(instance="web-000001"),)})
+
+
+def test_no_capacity(tmp_path: Path) -> None:
+    """A fleet that gets no VMs for lack of capacity is sent once with that cause, and once when it has them."""
+
+    async def script(setup: ServiceSetup) -> None:
+        setup.spec("web", 1)
+        inbox = Inbox(setup)
+        with inbox.running():
+            await inbox.sleep(80 * MINUTE)
+        assert inbox.states() == ["Firing InstancesMissing", "Resolved InstancesMissing"]
+        assert "capacity" in inbox.got[0][1].message.lower()
+
+    scenario = {"capacity": (CapacityLimit(0, until=35 * MINUTE),)}
+    run_service(tmp_path, script, scenario=scenario, resync_seconds=600)
 
 
 def test_lease_store_fails(tmp_path: Path) -> None:
