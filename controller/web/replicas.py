@@ -103,7 +103,7 @@ class Replicas:
             return None
         other = lease.other_holder(state.key)
         if other is None and state.accepted_spec.fleet is None:
-            # Nobody takes the lease without a valid spec, so its errors are all that can be known.
+            # Without a valid spec, its errors are all that can be known, also before a daemon has the lease.
             return None
         if other is None:
             raise NoAnswerError(lease.pass_refusal(state.key) or "no process holds the lease")

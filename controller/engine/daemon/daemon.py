@@ -359,12 +359,11 @@ class Daemon:
             now = self._deps.monotonic_clock.elapsed
             for key in moved:
                 batch, until = self._edits.get(key, (None, now))
-                if not self._update_held(key):
+                if self._update_held(key) and now < until:
+                    self.queue.add(key, Urgency.CHANGE, batch=batch)
+                else:
                     # Also a failing fleet: its state must show the new holder.
                     self.queue.add(key, Urgency.RESYNC)
-                elif now < until:
-                    self.queue.add(key, Urgency.CHANGE, batch=batch)
-            self._resync(moved)
             self._check_readiness()
 
     def _check_readiness(self) -> None:

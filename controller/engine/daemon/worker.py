@@ -141,7 +141,7 @@ async def reconcile_fleet(
     if state.accepted_spec.fleet is None:
         # The lease only decides which of several daemons reports the fleet.
         holder, tenure = deps.fleet_lease.holder_of(entry.key), deps.fleet_lease.tenure(entry.key)
-        deps.store.update_fleet(entry.key, lease_holder=holder, has_lease=tenure > 0)
+        deps.store.update_fleet(entry.key, lease_holder=holder, has_lease=tenure > 0, tenure=tenure)
         return _skip_pass(deps, state, "its spec is not known")
     # The revision is written to the audit trail and to the tags of new VMs.
     fleet = replace(

@@ -16,10 +16,13 @@ from controller.core.model.hooks import HookResult
 from controller.engine.system.clock import WallClock
 from controller.engine.system.programs import MAX_OF_ONE_COMMAND, MAX_PROGRAMS, place_for
 from tests.engine.hooks.test_hook_runners import DRAIN, FLEET, runner, script
+from tests.features.autoscale.sampled_daemon import autoscaled, run_sampled
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    from tests.engine.daemon.service_setup import ServiceSetup
 
 pytestmark = pytest.mark.slow
 
@@ -53,6 +56,24 @@ def test_timeout_counts_from_the_start() -> None:
         return (await calling)[0].result
 
     assert asyncio.run(story()) is HookResult.DONE
+
+
+def test_metric_waits_for_a_place(tmp_path: Path) -> None:
+    """While hooks fill the pool, the program of a metric is not started and does not time out."""
+    autoscaled(tmp_path, jobs=1)
+
+    async def story(setup: ServiceSetup) -> None:
+        async with AsyncExitStack() as hooks:
+            for number in range(MAX_PROGRAMS):
+                await hooks.enter_async_context(place_for((f"hook {number}",)))
+            await setup.host.sleep(120)
+            fleet = setup.state("web").accepted_spec.fleet
+            samples = setup.service.deps.services.samples
+            assert samples.samples(fleet, fleet.pools[0])["jobs"].problem == ""
+        await setup.host.sleep(1)
+        assert "cannot run" in samples.samples(fleet, fleet.pools[0])["jobs"].problem
+
+    run_sampled(tmp_path, story, "metrics:\n  jobs: {exec: [/no/such/program]}\n")
 
 
 def test_postponed_calls_come_first() -> None:
