@@ -22,6 +22,7 @@ GROUPS: dict[str, tuple[Entry, ...]] = {
         Entry("init", "Write a first spec."),
         Entry("import", "Write the spec of an existing scale set.", "import_specs"),
         Entry("validate", "Check spec files; needs no network and no account."),
+        Entry("doctor", "Check that specs can work with this account; only reads."),
         Entry("selftest", "Prove Evenkeel on your subscription with a few small VMs."),
     ),
     "Changing fleets": (

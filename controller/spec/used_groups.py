@@ -44,12 +44,17 @@ def used_groups(fleet: Fleet) -> Mapping[Group, Sequence[str]]:
     return {group: sorted(resources.values()) for group, resources in sorted(found.items())}
 
 
+def used_resources(fleet: Fleet) -> list[str]:
+    """Return the ARM ids that a fleet and its templates use."""
+    return [text for text in dict.fromkeys(_texts(fleet)) if _ARM_ID.fullmatch(text)]
+
+
 def _texts(fleet: Fleet) -> Iterator[str]:
     yield from (*fleet.data_collection_rules, fleet.backup_policy)
     if fleet.migration:
         yield fleet.migration.source
     for pool in fleet.pools:
-        yield from pool.template.identity_ids
+        yield from (*pool.template.identity_ids, *pool.subnets)
         yield from (rule for rules in pool.nat_rules for rule in rules)
         yield from _texts_in(pool.template.document, [])
 

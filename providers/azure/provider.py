@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from providers.azure import backend_pools, images, metrics, old_sets
+from providers.azure.account import AzureAccount
 from providers.azure.catalog import SkuCatalog
 from providers.azure.companion_provider import AzureCompanions
 from providers.azure.deletion_results import DeletionResults
@@ -76,7 +77,7 @@ if TYPE_CHECKING:
     from providers.summary import VmState, VmSummary
 
 
-class AzureProvider(AzurePlainRequests, AzureCompanions):
+class AzureProvider(AzureAccount, AzurePlainRequests, AzureCompanions):
     """A cloud behind ARM: Azure or the emulator.
 
     The first call opens a connection, which is kept until ``close``. The next call opens another one, which may be

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from controller.core.doctor.permissions import NEEDS, ROLE_PARAMETERS
 from tests.harness.source_files import ROOT
 from tests.providers.azure.test_azure_role import action_of, all_requests
 
@@ -66,8 +67,24 @@ def test_plan_role_allows_only_reads() -> None:
 def test_subscription_role_is_exact() -> None:
     """The role for the subscription allows exactly the requests that the provider sends there. All of them read."""
     sent = {action_of(one) for one in all_requests() if "/resourcegroups/" not in one.path.lower()}
+    sent |= next(set(need.actions) for need in NEEDS if "doctor" in need.feature)
     assert sorted(actions("subscription-role")) == sorted(sent)
     assert all(one.endswith("/read") for one in sent)
+
+
+def test_roles_have_what_features_need() -> None:
+    """Each role of the controller has exactly the permissions of its features, and `main.bicep` the parameter that `doctor` names."""
+    assert {one.name for one in AZURE.glob("*.json")} == {*ROLE_PARAMETERS, "plan-role.json"}
+    for role, parameter in ROLE_PARAMETERS.items():
+        needed = {action for need in NEEDS if role in need.roles for action in need.actions}
+        assert set(actions(role.removesuffix(".json"))) == needed, role
+        assert f"param {parameter.removesuffix('=true')}" in template("main.bicep")
+        rows = [
+            one
+            for one in (ROOT / "docs/azure.md").read_text().splitlines()
+            if f"| [`{role}`]" in one
+        ]
+        assert parameter in rows[0], role
 
 
 def test_each_role_file_is_used() -> None:

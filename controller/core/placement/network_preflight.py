@@ -66,11 +66,17 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
         for pool in fleet.pools
         if may_replace or active[pool.name] < pool.count or _fills_spare_subnets(pool)
     ]
-    needs = [needs_of(pool) for pool in growing]
+    asked = question_of(growing)
+    return asked if asked.subnets or asked.pools else None
+
+
+def question_of(pools: Sequence[Pool]) -> NetworkQuestion:
+    """The parts of the network that new VMs of these pools need."""
+    needs = [needs_of(pool) for pool in pools]
     subnets = dict.fromkeys(subnet for one in needs for subnet in one.subnets)
-    subnets |= dict.fromkeys(subnet for pool in growing for subnet in pool.subnets)
-    pools = dict.fromkeys(pool for one in needs for pool in one.backend_pools)
-    return NetworkQuestion(tuple(subnets), tuple(pools)) if subnets or pools else None
+    subnets |= dict.fromkeys(subnet for pool in pools for subnet in pool.subnets)
+    backend_pools = dict.fromkeys(pool for one in needs for pool in one.backend_pools)
+    return NetworkQuestion(tuple(subnets), tuple(backend_pools))
 
 
 def _fills_spare_subnets(pool: Pool) -> bool:
@@ -130,8 +136,11 @@ def _needs(template: Template) -> NetworkNeeds:
 def creation_blocker(context: PlanningContext, pool: Pool) -> Blocked | None:
     """Why the network allows no new VM in a pool; None if it may."""
     facts = context.observed.catalog.network if context.observed.catalog else None
-    if facts is None:
-        return None
+    return None if facts is None else fault_of(pool, facts)
+
+
+def fault_of(pool: Pool, facts: NetworkFacts) -> Blocked | None:
+    """Why this network allows no VM of a pool; None if it may."""
     needs = needs_of(pool)
     found = next((one for one in (*_missing(needs, facts), *_basic(needs, facts))), None)
     if found is None and _has_no_outbound_access(needs, facts):
@@ -176,17 +185,24 @@ def notes(context: PlanningContext) -> Iterator[str]:
         return
     yield from nat_ports.notes(facts)
     for pool in context.fleet.pools:
-        for spare in pool.subnets[1:]:
-            if fault := _fault_of_spare(spare, needs_of(pool), facts):
-                yield f"warning: subnet {_name(spare)} {fault}, so it gets no VMs"
-    unread = [f"subnet {_name(one)}" for one in asked.subnets if not _is_known(one, facts)]
-    unread += [
-        f"load balancer {_name(one)}"
-        for one in _balancers(asked.pools)
-        if not _is_known(one, facts)
-    ]
-    for one in unread:
+        yield from (f"warning: {words}" for words in unusable_spares(pool, facts))
+    for one in unread_parts(asked, facts):
         yield f"{one} could not be read, so outbound internet access was not checked"
+
+
+def unusable_spares(pool: Pool, facts: NetworkFacts) -> Iterator[str]:
+    """Say which of the subnets after the first one get no VMs, and why."""
+    for spare in pool.subnets[1:]:
+        if fault := _fault_of_spare(spare, needs_of(pool), facts):
+            yield f"subnet {_name(spare)} {fault}, so it gets no VMs"
+
+
+def unread_parts(asked: NetworkQuestion, facts: NetworkFacts) -> list[str]:
+    """Name the subnets and load balancers that could not be read."""
+    parts = (("subnet", asked.subnets), ("load balancer", _balancers(asked.pools)))
+    return [
+        f"{kind} {_name(one)}" for kind, ids in parts for one in ids if not _is_known(one, facts)
+    ]
 
 
 def _missing(needs: NetworkNeeds, facts: NetworkFacts) -> Iterator[Blocked]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.metric_samples import Sample
 from controller.engine.metric_sources.definition import fill
-from controller.engine.metric_sources.reading import MetricError, Reading
+from controller.engine.metric_sources.reading import MetricError, NoDataError, Reading
 from controller.formats.redact import redact_text
 from providers.errors import Forbidden, ProviderError, Throttled
 from providers.monitoring import READ_PERMISSION, Aggregation, MetricQuestion
@@ -81,7 +81,7 @@ class AzureMonitorSource:
         end = now.replace(second=0, microsecond=0) - MINUTE
         series = await self._ask(end - _LOOK_BACK, end)
         if not series and _SCALE_SETS in fill(self.definition.location, self.values).lower():
-            raise MetricError(f"{_NO_VALUE}. {_WITHOUT_PROFILE}")
+            raise NoDataError(f"{_NO_VALUE}. {_WITHOUT_PROFILE}")
         minute = _newest(series, now)
         found = {one.label: one.values[minute] for one in series if minute in one.values}
         if self.definition.per_member:
@@ -146,7 +146,7 @@ def _newest(series: Iterable[MetricSeries], now: datetime) -> datetime:
         if value or minute + MINUTE + _UNSETTLED <= now
     )
     if not published:
-        raise MetricError(_NO_VALUE)
+        raise NoDataError(_NO_VALUE)
     last = max(published)
     # The values of single VMs arrive one by one.
     return last - MINUTE if published[last - MINUTE] > published[last] else last

@@ -74,7 +74,7 @@ class Feed:
     @property
     def max_age(self) -> timedelta:
         """The age at which a sample is too old."""
-        return AZURE_MAX_AGE if self.definition.kind is SourceKind.AZURE_MONITOR else MAX_AGE
+        return max_age_of(self.definition)
 
     def series(self) -> Series:
         """Return what has been read."""
@@ -186,3 +186,8 @@ class Feed:
                 f"the addresses of the members cannot be read: {error.code}"
             ) from error
         self._addresses_at, self._addressed = now, names
+
+
+def max_age_of(definition: MetricDefinition) -> timedelta:
+    """Return the age at which a sample of a metric is too old."""
+    return AZURE_MAX_AGE if definition.kind is SourceKind.AZURE_MONITOR else MAX_AGE

@@ -26,7 +26,7 @@ from controller.engine.hooks.hook_request import (
     trusted_certificates,
 )
 from controller.engine.metric_sources import promql
-from controller.engine.metric_sources.reading import MAX_BYTES, MetricError, Reading
+from controller.engine.metric_sources.reading import MAX_BYTES, MetricError, NoDataError, Reading
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -51,7 +51,7 @@ class PrometheusSource:
         with self._checked():
             rows = await self._ask("query", query=query)
             if not rows:
-                raise MetricError("the query returns no series")
+                raise NoDataError("the query returns no series")
             if not label and len(rows) > 1:
                 raise MetricError(_several(len(rows)))
             at = await self._data_time(query, float(rows[0]["value"][0]))
@@ -86,7 +86,7 @@ class PrometheusSource:
         times = promql.data_time_query(query, names)
         rows = await self._ask("query", query=times, time=str(evaluated_at)) if times else []
         if times and not rows and not promql.has_default(query):
-            raise MetricError("no series that the query selects has current data")
+            raise NoDataError("no series that the query selects has current data")
         return datetime.fromtimestamp(float(rows[0]["value"][1]) if rows else evaluated_at, UTC)
 
     async def _ask(self, endpoint: str, **form: str) -> _Rows:

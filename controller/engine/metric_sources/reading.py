@@ -24,6 +24,10 @@ class MetricError(Exception):
     """A metric could not be read. The message says why, without secrets."""
 
 
+class NoDataError(MetricError):
+    """The source has answered, but has no value, as for a fleet without VMs."""
+
+
 @dataclass(frozen=True, slots=True)
 class Reading:
     """The newest data of a source: one ``value``, or ``by_label`` those of members. ``at`` is when it was measured."""

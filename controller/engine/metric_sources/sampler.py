@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from controller.sources.threads import ThreadRunner
     from controller.spec.values import Autoscale, Fleet, Pool
     from providers.base import Instance, Provider
+    from providers.monitoring import MetricReader
 
 INTERVAL_SECONDS = 30.0
 
@@ -98,6 +99,26 @@ class _Name(NamedTuple):
     is_idle: bool = False
 
 
+def open_source(
+    definition: MetricDefinition,
+    user: tuple[Fleet, str],
+    environment: Mapping[str, str],
+    provider: MetricReader,
+    run_in_thread: ThreadRunner,
+) -> MetricSource:
+    """Return the source of a metric for a fleet and the name of its pool."""
+    fleet, values = user[0], placeholder_values(*user)
+    if definition.kind is SourceKind.FILE:
+        return FileSource(definition, values, run_in_thread)
+    if definition.kind is SourceKind.EXEC:
+        return ExecSource(definition, values, environment)
+    if definition.kind is SourceKind.AZURE_MONITOR:
+        return azure_source.AzureMonitorSource(definition, values, fleet.ref, provider)
+    from controller.engine.metric_sources.prometheus_source import PrometheusSource  # noqa: PLC0415 -- aiohttp is slow to import
+
+    return PrometheusSource(definition, values, environment)
+
+
 class Sampler:
     """Gives passes their samples without waiting. A metric is read from the first pass that asks for it."""
 
@@ -136,7 +157,13 @@ class Sampler:
             if self._is_closed:
                 return Series(started=now)
             definition = self._settings.defined[metric]
-            source = self._source(definition, fleet, pool)
+            source = open_source(
+                definition,
+                (fleet, pool),
+                self._settings.environment,
+                self._provider,
+                self._around.run_in_thread,
+            )
             self._feeds[name] = (IdleFeed if is_idle else Feed)(
                 definition, source, self._provider, now
             )
@@ -144,18 +171,6 @@ class Sampler:
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         return self._feeds[name].series()
-
-    def _source(self, definition: MetricDefinition, fleet: Fleet, pool: str) -> MetricSource:
-        values, environment = placeholder_values(fleet, pool), self._settings.environment
-        if definition.kind is SourceKind.FILE:
-            return FileSource(definition, values, self._around.run_in_thread)
-        if definition.kind is SourceKind.EXEC:
-            return ExecSource(definition, values, environment)
-        if definition.kind is SourceKind.AZURE_MONITOR:
-            return azure_source.AzureMonitorSource(definition, values, fleet.ref, self._provider)
-        from controller.engine.metric_sources.prometheus_source import PrometheusSource  # noqa: PLC0415 -- aiohttp is slow to import
-
-        return PrometheusSource(definition, values, environment)
 
     async def _follow(self, name: _Name) -> None:
         """Read a metric until its spec no longer names it, or another process holds the fleet. Then forget it."""

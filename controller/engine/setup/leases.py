@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from controller.engine.lease.fleet_lease import CommandLease, FleetLease
     from providers.azure.leases import AzureLeases, LeaseAccess
-    from providers.leases import DocumentStore
+    from providers.leases import DocumentStore, LeaseRecord
 
 T = TypeVar("T")
 
@@ -75,6 +75,15 @@ def daemon_lease(settings: LeaseSettings, on_problem: Callable[[str], None]) -> 
     if settings.is_leased:
         return DaemonShardLease(_held_leases(settings), on_problem)
     return _without_store(settings)
+
+
+async def read_leases(settings: LeaseSettings) -> Sequence[LeaseRecord]:
+    """List the leases in the blob container. Raises ``CompositionError`` and ``ProviderError``."""
+    store = _store(settings, LeaseTimes(settings.lease_seconds).call_seconds)
+    try:
+        return await store.list_leases()
+    finally:
+        await store.close()
 
 
 def documents_beside_leases(settings: LeaseSettings) -> DocumentStore:

@@ -105,6 +105,14 @@ def list_at(emulator: Emulator, request: Request) -> Reply:
     return Reply(200, {"value": rows})
 
 
+def permissions(emulator: Emulator, request: Request) -> Reply:
+    """List what the caller may do in a scope: everything."""
+    if emulator.region.scenario.strict:
+        check_scope(emulator, request.params["scope"])
+    everything = {"actions": ["*"], "notActions": [], "dataActions": [], "notDataActions": []}
+    return Reply(200, {"value": [everything]})
+
+
 def _is_current(emulator: Emulator, assignment: Mapping[str, object]) -> bool:
     """Whether an assignment still exists. Azure deletes it with the resource that is its scope."""
     scope = str(mapping_in(assignment, "properties")["scope"])
@@ -129,4 +137,5 @@ ROUTES = (
     Route("GET", f"{_ALL}/{{name}}", get),
     Route("DELETE", f"{_ALL}/{{name}}", delete),
     Route("GET", _ALL, list_at),
+    Route("GET", "{+scope}/providers/Microsoft.Authorization/permissions", permissions),
 )

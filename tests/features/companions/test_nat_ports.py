@@ -198,3 +198,7 @@ def test_edit_of_rules_replaces_no_vm(connect: Any) -> None:
     fleet.ask(fleet.slots["2"].name)
     fleet.converge()
     assert rules_of(fleet)["2"] == ["ssh-2"]
+    fleet.edit(template=with_rules())
+    fleet.ask(fleet.slots["2"].name)
+    fleet.converge()
+    assert rules_of(fleet)["2"] == []

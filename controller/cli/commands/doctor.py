@@ -1,0 +1,44 @@
+"""``evenkeel doctor``: checks that specs can work with this account and this config file."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from controller.cli.handlers.leases import LEASE_OPTIONS
+from controller.cli.options.definitions import printer_options, source_options
+from controller.cli.options.strict_command import StrictCommand
+
+if TYPE_CHECKING:
+    from controller.cli.options.definitions import ProviderOptions
+    from controller.cli.output.printer import Printer
+
+_HELP = """Check that the fleets in PATH (default: specs/) can work: the credential, the
+clock, resource providers and groups, the permissions that their features need,
+networks, sizes, quota, images, the lease container, and the hooks, metrics and
+receivers of the config file.
+
+Nothing is changed, no hook is called and no notification is sent.
+
+\b
+Examples:
+  evenkeel doctor specs/ --provider azure
+  evenkeel doctor specs/ -o json
+"""
+
+_EXIT_CODES = "Exit codes: 0 success, 1 a check failed or could not be made, 64 usage."
+
+
+@click.command("doctor", cls=StrictCommand, help=_HELP, epilog=_EXIT_CODES)
+@click.argument("paths", nargs=-1, type=click.Path(), envvar="EVENKEEL_SPECS", metavar="[PATH]...")
+@source_options
+@LEASE_OPTIONS[0]
+@printer_options(["text", "json", "yaml"])
+def command(
+    paths: tuple[str, ...], *, source: ProviderOptions, lease: str | None, printer: Printer
+) -> int:
+    """Make all checks and print them."""
+    from controller.cli.handlers.doctor import doctor
+
+    return doctor(paths or ("specs/",), source, lease, printer)

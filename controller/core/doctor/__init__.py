@@ -1,0 +1,1 @@
+"""What ``evenkeel doctor`` concludes from specs and from what it has read."""
