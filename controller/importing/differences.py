@@ -47,15 +47,13 @@ def differences(typical: VmTemplate, vms: Sequence[VmTemplate]) -> Iterator[tupl
         yield path[0], f"VMs differ: {'.'.join(path)} is {'; '.join(parts[:_MOST] + more)}"
 
 
-def remarks_of(vms: Sequence[VmTemplate]) -> Iterator[tuple[str, str]]:
-    """Yield each remark once, with the names of its VMs unless it applies to all."""
-    found: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
-    for vm in vms:
-        for remark in vm.remarks:
-            found[remark].append(vm.name)
-    for (field, words), names in found.items():
-        is_common = len(names) == len(vms)
-        yield field, words[0].upper() + words[1:] if is_common else f"On {some(names)}: {words}"
+def only_in(profile: VmTemplate, typical: VmTemplate) -> Iterator[tuple[str, str]]:
+    """Yield a field of the template and a sentence for each value of the VM profile that the template lacks."""
+    own = _leaves(profile.fields)
+    for path, words in _compared(_leaves(typical.fields), own).items():
+        if path in own:
+            where = f"{'.'.join(path)} is {words} in the VM profile of the scale set"
+            yield path[0], f"Not imported, because the VMs have another value: {where}"
 
 
 def _compared(wanted: _Leaves, own: _Leaves) -> _Leaves:

@@ -1,11 +1,9 @@
-"""Finds the scale sets among the resources of a file, and what only the file knows about them."""
+"""Finds the scale sets among the resources of a file, with their VMs and all that refers to them."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.phrases import some
-from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import (
     AUTOSCALE,
     AVAILABILITY_SETS,
@@ -18,13 +16,26 @@ from controller.importing.inventory import (
     text,
 )
 from controller.importing.old_sets import any_set_ref
-from controller.importing.vm_template import profile_as_vm
 from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from controller.importing.inventory import Resource
+
+_CONVERTED = frozenset(
+    kind.lower()
+    for kind in (
+        "",
+        SETS,
+        VMS,
+        AVAILABILITY_SETS,
+        AUTOSCALE,
+        f"{SETS}/extensions",
+        f"{VMS}/extensions",
+    )
+)
+"""Types that an inventory has in other places. Disks and addresses of Terraform have none."""
 
 
 def inventories_in(resources: Sequence[Resource], file: str) -> list[Inventory]:
@@ -53,9 +64,11 @@ def inventories_in(resources: Sequence[Resource], file: str) -> list[Inventory]:
         if ref is None:
             continue
         settings = (one for one in _of_type(resources, AUTOSCALE) if is_autoscale_of(one, ref))
-        warnings = tuple(_write_only(file, scale_set, members))
+        associated = tuple(_associated(resources, arm_id, members))
         found.append(
-            Inventory(ref, scale_set, members, related, tuple(settings), file, warnings=warnings)
+            Inventory(
+                ref, scale_set, members, related, tuple(settings), file, associated=associated
+            )
         )
     return found
 
@@ -82,22 +95,24 @@ def _with_profile_extensions(scale_set: Resource, resources: Sequence[Resource])
     return _with_extensions(scale_set, SETS, resources) if scale_set else {}
 
 
-def _write_only(file: str, scale_set: Resource, vms: Sequence[Resource]) -> Iterator[str]:
-    """Name what Azure does not return, and what must not be copied to a spec."""
-    models = [*vms, *filter(None, [profile_as_vm(scale_set)])]
-    if any(at(one, "properties.osProfile.customData") for one in models):
-        yield (
-            f"{quoted(file)} has custom data for these VMs. It was not copied, because it may contain secrets. "
-            "Save it as a file beside the spec, without the base64 encoding, and name that file in `customData`"
-        )
-    protected = {
-        quoted(text(extension, "name").rpartition("/")[2])
-        for one in models
-        for extension in entries(one, "resources")
-        if at(extension, "properties.protectedSettings")
-    }
-    if protected:
-        yield (
-            f"{quoted(file)} has protected settings for {some(sorted(protected))}. "
-            "Store them in a key vault, and add `protectedSettingsFromKeyVault`"
-        )
+def _associated(
+    resources: Sequence[Resource], set_id: str, vms: Sequence[Resource]
+) -> Iterator[Resource]:
+    """Yield the resources below a set, its VMs or their interfaces, and those that name one of these."""
+    nics = [nic for vm in vms for nic in entries(vm, "properties.networkProfile.networkInterfaces")]
+    owners = {set_id.lower(), *(text(one, "id").lower() for one in (*vms, *nics))} - {""}
+    for resource in resources:
+        kind = text(resource, "type").lower()
+        if kind in _CONVERTED or (kind.startswith("microsoft.network/") and "/providers/" not in kind):  # fmt: skip
+            continue
+        owner = "/".join(text(resource, "id").lower().split("/")[:9])
+        if owners & {owner, *(one.lower() for one in _texts(at(resource, "properties")))}:
+            yield resource
+
+
+def _texts(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from _texts(inner)

@@ -3,40 +3,50 @@
 from __future__ import annotations
 
 import re
-import shlex
-from collections import Counter, defaultdict
+from collections import defaultdict
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.phrases import counted, some
-from controller.formats.redact import redact_text
+from controller.importing.associations import add_associations
 from controller.importing.commented_yaml import quoted
 from controller.importing.differences import most_typical
 from controller.importing.inventory import (
     CannotImportError,
     UnsuitableError,
     at,
-    entries,
     mapping,
     number,
     present,
     text,
     unless,
 )
+from controller.importing.left_over import remarks_on
 from controller.importing.old_sets import add_migration, is_old, successor
+from controller.importing.pool_remarks import add_missing, add_remarks, sentences
 from controller.importing.pools import describe_pool, divide, share_sizes
+from controller.importing.scale_set_fields import (
+    add_placement,
+    add_scale_in,
+    open_account,
+    other_managers,
+)
 from controller.importing.secrets import is_secret
+from controller.importing.source import Source
+from controller.importing.supplied_values import set_options
 from controller.importing.valid_spec import Draft
-from controller.importing.vm_template import profile_as_vm, template_of
+from controller.importing.vm_template import template_of, template_of_profile
 from controller.spec.model.fleet import API_VERSION, KIND
 from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from controller.importing.commented_yaml import Comment
+    from controller.importing.commented_yaml import Path
     from controller.importing.inventory import Fields, Inventory, Resource
     from controller.importing.vm_template import VmTemplate
+    from providers.arm_templates.values import Unknown
 
 _NOT_OF_USERS = ("evenkeel-", "virtualmachineprofiletimecreated")
 _ADOPTION_TAGS = 4
@@ -93,10 +103,13 @@ def describe(inventory: Inventory, name: str) -> Draft:
             f"Imported from {quoted(inventory.file) if inventory.file else 'Azure'}: the {origin}",
         )
     )
-    spec["placement"] = _placement(inventory.scale_set, vms, draft.comments)
-    _add_pools(draft, inventory, vms, found)
-    tagged = [one.vm for one in vms] or [inventory.scale_set]
-    spec |= present(tags=_tags(tagged, inventory, draft.comments))
+    scale_set = open_account(inventory)
+    add_placement(draft, scale_set, vms)
+    pools = _add_pools(draft, inventory, scale_set, vms, found)
+    add_scale_in(draft, scale_set)
+    add_associations(draft, inventory)
+    spec |= present(tags=_tags(draft, [one.vm for one in vms] or [inventory.scale_set], inventory))
+    _add_rest(draft, scale_set, pools)
     if inventory.migrate_from:
         draft.warnings += inventory.warnings
         _add_limits_of_file(draft, inventory)
@@ -109,7 +122,8 @@ def describe(inventory: Inventory, name: str) -> Draft:
     draft.warnings += [
         *inventory.warnings,
         *_not_adopted(unmanaged),
-        *_other_managers(inventory),
+        *other_managers(inventory, scale_set),
+        *_other_fleet(inventory),
         *_full_of_tags(vms),
     ]
     _add_limits_of_file(draft, inventory)
@@ -117,17 +131,28 @@ def describe(inventory: Inventory, name: str) -> Draft:
 
 
 def _check_file(inventory: Inventory) -> None:
+    """Raise ``CannotImportError`` if a file does not show where a set is, or of which kind."""
+    scale_set, name = Source.of(inventory.scale_set), inventory.ref.name
+    if inventory.file and not scale_set:
+        raise _incomplete(inventory, f"more than VMs of the scale set {name}", {})
     if inventory.file and not inventory.ref.location:
-        what = "the location of" if inventory.scale_set else "more than VMs of"
-        raise _incomplete(inventory, f"{what} the scale set {inventory.ref.name}")
+        scale_set.text("location")
+        what = f"the location of the scale set {name}"
+        raise _incomplete(inventory, what, scale_set.account.unknown, "--location NAME, ")
+    scale_set.text("properties.orchestrationMode")
+    if unknown := scale_set.account.unknown:
+        raise _incomplete(inventory, f"the orchestration mode of the scale set {name}", unknown)
 
 
-def _incomplete(inventory: Inventory, what: str) -> CannotImportError:
-    unknown = f"; these values are unknown: {some(inventory.unknown)}" if inventory.unknown else ""
-    options = ", or give them with --parameters and --location" if unknown else ""
+def _incomplete(
+    inventory: Inventory, what: str, unknown: Mapping[str, Unknown], option: str = ""
+) -> CannotImportError:
+    places = [*map(quoted, unknown), *inventory.unknown]
+    names = f"; these values are unknown: {', '.join(places)}" if places else ""
+    options = f"add {option}{set_options(unknown.values())} or --parameters FILE, or " if unknown else ""  # fmt: skip
     return CannotImportError(
-        f"{inventory.file} does not show {what}{unknown}",
-        f"add --provider azure to read Azure{options}",
+        f"{inventory.file} does not show {what}{names}",
+        f"{options}add --provider azure to read Azure",
     )
 
 
@@ -140,101 +165,104 @@ def _unmanaged(inventory: Inventory) -> dict[str, str]:
     return {**inventory.not_adopted, **released}
 
 
-def _placement(scale_set: Resource, vms: Sequence[VmTemplate], comments: list[Comment]) -> Fields:
-    zones = sorted(map(str, entries(scale_set, "zones")))
-    domains = number(scale_set, "properties.platformFaultDomainCount") or 1
-    used = Counter(str(next(iter(entries(one.vm, "zones")), "none")) for one in vms)
-    counts = {zone: used[zone] for zone in sorted({*(zones or ["none"]), *used})}
-    if max(counts.values()) - min(counts.values()) > 1 or used.keys() - set(zones or ["none"]):
-        spread = ", ".join(f"{count} in zone {zone}" for zone, count in counts.items())
-        words = f"VMs are spread unevenly: {spread.replace('in zone none', 'without a zone')}. None is moved"
-        comments.append((("spec", "placement"), words))
-    if zones and domains > 1:
-        words = (
-            f"The scale set also has {domains} fault domains, which a spec with zones cannot say"
-        )
-        comments.append((("spec", "placement"), words))
-    return {"zones": zones} if zones else {"faultDomains": domains if domains > 1 else "max"}
+@dataclass(frozen=True, slots=True)
+class _Pool:
+    """A pool in a draft: where it is, its fields, and what its template lacks."""
+
+    path: Path
+    fields: Fields
+    missing: list[str]
 
 
 def _add_pools(
-    draft: Draft, inventory: Inventory, vms: Sequence[VmTemplate], found: Sequence[VmTemplate]
-) -> None:
-    profile = profile_as_vm(inventory.scale_set)
-    fallback = template_of(profile, inventory) if profile else most_typical(found)
-    groups = divide(vms)
-    pools: list[Fields] = []
+    draft: Draft,
+    inventory: Inventory,
+    scale_set: Source,
+    vms: Sequence[VmTemplate],
+    found: Sequence[VmTemplate],
+) -> list[_Pool]:
+    profile, groups = template_of_profile(inventory), divide(vms)
+    pools: list[_Pool] = []
     for name, group in groups.items():
-        described = describe_pool(group, fallback, {} if name else inventory.scale_set)
-        if described is None or "sizes" not in described[0]:
-            raise _no_template(inventory)
-        above = ("spec", "pools", len(pools)) if name else ("spec",)
-        draft.comments += [((*above, *path), words) for path, words in described[1]]
+        typical = most_typical(group) or profile or most_typical(found) or next(iter(found), None)
+        if typical is None:
+            raise _no_template(inventory, None, has_size=False)
+        above: Path = ("spec", "pools", len(pools)) if name else ("spec",)
+        # The sizes and the Spot mix of the scale set cannot be divided among pools.
+        shared = (Source.of({}), None) if name else (scale_set, profile)
+        fields = present(name=name) | describe_pool(draft, above, group, typical, *shared)
+        if not typical.is_complete or "sizes" not in fields:
+            raise _no_template(inventory, typical, has_size="sizes" in fields)
         if name:
             draft.comments.append((above, f"VMs: {some([one.name for one in group])}"))
-        pools.append(present(name=name) | described[0])
         # A spec with other names than the recorded ones would be refused.
         vm, _, host = text(inventory.scale_set, f"tags.{tags.NAMING}").partition(" ")
-        if vm:
-            pools[-1]["template"] = pools[-1]["template"] | {"naming": present(vm=vm, host=host)}
-    draft.spec.update(pools[0] if "" in groups else {"pools": pools})
+        fields["template"] |= present(naming=present(vm=vm, host=host))
+        missing = add_remarks(draft, above, inventory, typical, group)
+        pools.append(_Pool(above, fields if name else draft.spec, missing))
+        draft.spec.update({"pools": [pool.fields for pool in pools]} if name else fields)
     if share_sizes(groups.values()):
         draft.warnings.append(
             "Adopted VMs are assigned to pools by their size, and these pools share one. "
             f"After the adoption, check the tag {tags.POOL} of each VM, and correct it if needed"
         )
-    image = fallback.fields.get("image") if profile and fallback else None
-    if image and all(
-        repr(one["template"]["image"]).lower() != repr(image).lower() for one in pools
-    ):
-        shown = quoted(":".join(image.values()))
-        draft.warnings.append(
-            f"The VM profile of the scale set has another image than the spec: {shown}"
-        )
+    return pools
 
 
-def _no_template(inventory: Inventory) -> CannotImportError:
+def _add_rest(draft: Draft, scale_set: Source, pools: Sequence[_Pool]) -> None:
+    """Report what no part of the spec has taken from the scale set, and keep incomplete pools from creating VMs."""
+    remarks = remarks_on(scale_set, "azure")
+    for field, words in sentences(dict.fromkeys(remarks, ())):
+        draft.remarks.append((("spec", field), f"Scale set: {words[0].lower()}{words[1:]}"))
+    of_all = [remark.missing for remark in remarks if remark.missing]
+    for pool in pools:
+        add_missing(draft, pool.path, pool.fields, (*pool.missing, *of_all))
+
+
+def _no_template(
+    inventory: Inventory, model: VmTemplate | None, *, has_size: bool
+) -> CannotImportError:
     name = inventory.migrate_from.rpartition("/")[2] or inventory.ref.name
-    if inventory.file and inventory.migrate_from:
-        return _incomplete(inventory, f"the size, image and subnet for a migration from {name}")
-    if inventory.file:
-        return _incomplete(inventory, f"the size, image and subnet of the VMs of {name}")
-    return UnsuitableError(
-        f"the scale set {name} has neither a VM profile nor a VM that was created from an image",
-        "write its spec with `evenkeel init`, and list its VMs in spec.adopt",
-    )
+    if not inventory.file:
+        return UnsuitableError(
+            f"the scale set {name} has neither a VM profile nor a VM that was created from an image",
+            "write its spec with `evenkeel init`, and list its VMs in spec.adopt",
+        )
+    fields = model.fields if model else {}
+    known = {"size": has_size, "image": "image" in fields, "subnet": at(fields, "network.subnet")}
+    *first, last = (part for part, is_known in known.items() if not is_known)
+    lacking = f"{', '.join(first)} and {last}" if first else last
+    whose = "for a migration from" if inventory.migrate_from else "of the VMs of"
+    return _incomplete(inventory, f"the {lacking} {whose} {name}", model.unknown if model else {})
 
 
-def _tags(resources: Sequence[Resource], inventory: Inventory, comments: list[Comment]) -> Fields:
+def _tags(draft: Draft, resources: Sequence[Resource], inventory: Inventory) -> Fields:
     """Return the tags that all resources have."""
+    place = ("spec", "tags")
     found: defaultdict[str, dict[str, str]] = defaultdict(dict)
     spelling: dict[str, str] = {}
+    unknown: list[Unknown] = []
     for one in resources:
-        for name, value in mapping(one, "tags").items():
-            if not name.lower().startswith(_NOT_OF_USERS):
+        source = Source.of(one)
+        for name, value in mapping({"tags": source.whole("tags")}, "tags").items():
+            if value is not None and not name.lower().startswith(_NOT_OF_USERS):
                 found[spelling.setdefault(name.lower(), name)][text(one, "name")] = str(value)
+        unknown += source.account.unknown.values()
     common = {
         name: next(iter(values.values()))
         for name, values in found.items()
         if len(values) == len(resources) and len(set(values.values())) == 1
     }
-    others = [quoted(name) for name in found if name not in common]
-    if others:
-        words = (
-            f"VMs differ in these tags, which they keep and new VMs do not get: {', '.join(others)}"
-        )
-        comments.append((("spec", "tags"), words))
-    for name in [name for name, value in common.items() if _is_secret(name, value, inventory)]:
+    if unknown:
+        words = f"Tags are unknown and left out; give them with `{set_options(unknown)}`"
+        draft.remarks.append((place, words))
+    if others := ", ".join(quoted(name) for name in found if name not in common):
+        words = f"VMs differ in these tags, which they keep and new VMs do not get: {others}"
+        draft.remarks.append((place, words))
+    for name in [name for name, value in common.items() if is_secret([name], value, inventory.secrets)]:  # fmt: skip
         del common[name]
-        comments.append(
-            (("spec", "tags"), f"The tag {quoted(name)} looks like a secret and is left out")
-        )
+        draft.remarks.append((place, f"The tag {quoted(name)} looks like a secret and is left out"))
     return common
-
-
-def _is_secret(name: str, value: str, inventory: Inventory) -> bool:
-    setting = f"{name}={value}"
-    return redact_text(setting) != setting or is_secret("", value, inventory.secrets)
 
 
 def _not_adopted(unmanaged: dict[str, str]) -> Iterator[str]:
@@ -243,32 +271,7 @@ def _not_adopted(unmanaged: dict[str, str]) -> Iterator[str]:
         yield f"Not adopted and not counted in `replicas`: {some(names)}, because {why}"
 
 
-def _other_managers(inventory: Inventory) -> Iterator[str]:
-    """Say what else changes the VMs, and how to stop it."""
-    model, ids = mapping(inventory.scale_set, "properties"), shlex.quote(inventory.ref.id)
-    for setting in inventory.autoscale:
-        off = (
-            f"az monitor autoscale update --enabled false --ids {shlex.quote(text(setting, 'id'))}"
-        )
-        yield (
-            f"Azure's autoscale setting {quoted(text(setting, 'name'))} changes the number of VMs, and Evenkeel would "
-            f"replace each VM that it deletes. Turn it off before you apply this spec: `{off}`"
-        )
-    if at(model, "automaticRepairsPolicy.enabled"):
-        yield (
-            "Azure repairs the VMs automatically, and Evenkeel does not manage those that it creates. Use `spec.repair` "
-            f"instead: `az vmss update --enable-automatic-repairs false --ids {ids}`"
-        )
-    if text(model, "upgradePolicy.mode").lower() in {"automatic", "rolling"}:
-        yield (
-            "Azure upgrades the VMs when the scale set is edited. Turn that off: "
-            f"`az vmss update --set upgradePolicy.mode=Manual --ids {ids}`"
-        )
-    if at(model, "virtualMachineProfile"):
-        yield (
-            "Evenkeel does not use the VM profile of the scale set. From now on change `replicas`, and not the "
-            "capacity in Azure: VMs that Azure creates stay unmanaged"
-        )
+def _other_fleet(inventory: Inventory) -> Iterator[str]:
     if fleet := managing_fleet(inventory):
         yield f"Evenkeel manages this scale set already, as the fleet {quoted(fleet)}. Prefer its spec to this one"
 

@@ -16,6 +16,7 @@ Fields: TypeAlias = dict[str, Any]
 SETS = "Microsoft.Compute/virtualMachineScaleSets"
 AVAILABILITY_SETS = "Microsoft.Compute/availabilitySets"
 VMS = "Microsoft.Compute/virtualMachines"
+RULE_ASSOCIATIONS = "/providers/Microsoft.Insights/dataCollectionRuleAssociations"
 AUTOSCALE = "Microsoft.Insights/autoscalesettings"
 
 _SET_ID = re.compile(
@@ -42,7 +43,7 @@ class Inventory:
 
     Attributes:
         vms: Each has its extensions in ``resources``.
-        related: Network interfaces, addresses, subnets and disks by their ids in lower case.
+        related: Network interfaces, addresses, subnets, load balancers and disks by their ids in lower case.
         autoscale: Azure's autoscale settings for this scale set.
         file: The file that all this was read from; empty if Azure was read.
         not_adopted: Why a VM must stay unmanaged, by its name.
@@ -51,6 +52,9 @@ class Inventory:
         secrets: Texts that a state or template marks as secret.
         addresses: Whether each resource of a Terraform state is a part of this scale set, by its address.
         migrate_from: The id of the old set that all this describes, if ``ref`` is the scale set that succeeds it.
+        associated: Other resources that refer to the scale set or its VMs.
+        is_declaration: Whether the source would show custom data and protected settings, as a template does.
+        declared: What a file says about a scale set that was read from Azure.
     """
 
     ref: ScaleSetRef
@@ -65,6 +69,9 @@ class Inventory:
     secrets: frozenset[str] = field(default=frozenset(), repr=False)
     addresses: Mapping[str, bool] = field(default_factory=dict)
     migrate_from: str = ""
+    associated: tuple[Resource, ...] = ()
+    is_declaration: bool = False
+    declared: Inventory | None = None
 
     def find(self, reference: object) -> Resource:
         """Return the resource that a reference such as ``{"id": ...}`` names; empty if it is not known."""
@@ -108,6 +115,11 @@ def number(document: object, path: str) -> int | None:
     return int(found) if re.fullmatch(r"[0-9]{1,9}", found) else None
 
 
+def flag(document: object, path: str) -> bool | None:
+    """Return the truth value at a path, which templates may write as text; None if there is none."""
+    return {"true": True, "false": False}.get(str(at(document, path)).lower())
+
+
 def mapping(document: object, path: str) -> Resource:
     """Return the mapping at a path; empty if there is none."""
     found = at(document, path)
@@ -118,6 +130,16 @@ def entries(document: object, path: str) -> list[Any]:
     """Return the entries of the list at a path; empty if there is none."""
     found = at(document, path)
     return [one for one in found if one is not None] if isinstance(found, list) else []
+
+
+def put(document: Fields, path: str, value: Any) -> None:
+    """Set the value at a path, unless it is empty."""
+    if value in (None, "", [], {}):
+        return
+    *above, last = path.split(".")
+    for name in above:
+        document = document.setdefault(name, {})
+    document[last] = value
 
 
 def present(**fields: Any) -> Fields:
@@ -133,4 +155,4 @@ def unless(value: Any, default: object) -> Any:
 def is_autoscale_of(setting: Resource, ref: ScaleSetRef) -> bool:
     """Whether an autoscale setting is enabled and changes this scale set."""
     target = text(setting, "properties.targetResourceUri")
-    return target.lower() == ref.id.lower() and at(setting, "properties.enabled") is not False
+    return target.lower() == ref.id.lower() and flag(setting, "properties.enabled") is not False

@@ -15,6 +15,7 @@ from controller.importing.inventory import (
     UnsuitableError,
     at,
     entries,
+    flag,
     mapping,
     number,
     set_ref,
@@ -51,8 +52,11 @@ def kind_of(arm_id: str) -> str:
 def is_old(resource: Resource) -> bool:
     """Whether a set is an availability set or has Uniform orchestration, which is Azure's default."""
     # Flexible was called "VM" in its preview.
-    is_flexible = text(resource, "properties.orchestrationMode").lower() in {"flexible", "vm"}
-    return bool(resource) and not is_flexible
+    mode = text(resource, "properties.orchestrationMode").lower()
+    if not mode and not is_availability_set(text(resource, "id")):
+        # Only a Flexible scale set can do without a VM profile, so templates need not name its mode.
+        return bool(at(resource, "properties.virtualMachineProfile") or at(resource, "sku"))
+    return mode not in {"flexible", "vm"}
 
 
 def successor(old: Inventory, name: str) -> Inventory:
@@ -99,7 +103,7 @@ def _before_migration(draft: Draft, inventory: Inventory) -> Iterator[str]:
             "migration, which waits until the setting is off: "
             f"`az monitor autoscale update --enabled false --ids {shlex.quote(text(setting, 'id'))}`"
         )
-    if at(inventory.scale_set, "properties.automaticRepairsPolicy.enabled"):
+    if flag(inventory.scale_set, "properties.automaticRepairsPolicy.enabled"):
         yield (
             "The migration waits until Azure's automatic repairs are off. Use `spec.repair` instead: "
             f"`az vmss update --enable-automatic-repairs false --ids {source}`"

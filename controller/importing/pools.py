@@ -9,24 +9,17 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
-from controller.importing.differences import differences, most_typical, remarks_of
-from controller.importing.inventory import at, entries, number, present, text, unless
+from controller.importing.differences import differences
+from controller.importing.inventory import present, text, unless
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Sequence
 
-    from controller.importing.commented_yaml import Comment
-    from controller.importing.inventory import Fields, Resource
+    from controller.importing.commented_yaml import Path
+    from controller.importing.inventory import Fields
+    from controller.importing.source import Source
+    from controller.importing.valid_spec import Draft
     from controller.importing.vm_template import VmTemplate
-
-_CUSTOM_DATA = (
-    "Azure does not return custom data. If these VMs were created with it, such as a cloud-init file, "
-    "name that file in `customData` before new VMs are created"
-)
-_PROTECTED = (
-    "Only new VMs get these. Check their settings for secrets before you commit this file. Azure does not return protected settings: "
-    "if an extension has some, add `protectedSettingsFromKeyVault`"
-)
 
 
 def divide(vms: Sequence[VmTemplate]) -> dict[str, list[VmTemplate]]:
@@ -64,84 +57,64 @@ def _pool_name(size: str) -> str:
 
 
 def describe_pool(
-    vms: Sequence[VmTemplate], fallback: VmTemplate | None, scale_set: Resource
-) -> tuple[Fields, list[Comment]] | None:
-    """Return the fields of a pool and their comments; None if neither a VM nor ``fallback`` can be its template.
-
-    ``scale_set`` adds its sizes and its Spot mix.
-    """
-    typical = most_typical(vms) or fallback
-    if typical is None or not typical.is_complete:
-        return None
-    models = vms or [typical]
-    comments: list[Comment] = []
-    fields = {"replicas": len(vms)} | present(
-        sizes=_sizes(models, scale_set, comments),
-        spot=_spot(vms, typical, scale_set, comments),
-        template=deepcopy(typical.fields),
-    )
-    notes = [*differences(typical, vms), *remarks_of(models), ("customData", _CUSTOM_DATA)]
-    if "extensions" in typical.fields:
-        notes.append(("extensions", _PROTECTED))
+    draft: Draft,
+    above: Path,
+    vms: Sequence[VmTemplate],
+    typical: VmTemplate,
+    scale_set: Source,
+    profile: VmTemplate | None,
+) -> Fields:
+    """Return the fields of the pool at the path ``above``. ``scale_set`` and its ``profile`` add sizes and a Spot mix."""
     if typical not in vms:
         origin = f"the VM {typical.name}" if typical.name else "the VM profile of the scale set"
-        comments.append((("template",), f"The template is taken from {origin}"))
-    elif any(words.startswith("VMs differ") for _, words in notes):
+        draft.comments.append(((*above, "template"), f"The template is taken from {origin}"))
+    elif any(differences(typical, vms)):
         words = f"The template is taken from {typical.name}, the most typical VM. VMs that differ are not changed; plans may list them as drift"
-        comments.append((("template",), words))
-    return fields, [*comments, *((("template", field), words) for field, words in notes)]
+        draft.comments.append(((*above, "template"), words))
+    return {"replicas": len(vms)} | present(
+        sizes=_sizes(draft, above, vms or [typical], scale_set),
+        spot=_spot(draft, above, vms, profile or typical, scale_set),
+        template=deepcopy(typical.fields),
+    )
 
 
-def _sizes(vms: Sequence[VmTemplate], scale_set: Resource, comments: list[Comment]) -> list[str]:
+def _sizes(draft: Draft, above: Path, vms: Sequence[VmTemplate], scale_set: Source) -> list[str]:
     counts = Counter(one.size for one in vms if one.size)
     if len(counts) > 1:
         used = ", ".join(f"{count} of {quoted(size)}" for size, count in counts.most_common())
-        comments.append(
-            (("sizes",), f"VMs differ: {used}. New VMs get the first size that is available")
-        )
-    mix = (text(one, "name") for one in entries(scale_set, "properties.skuProfile.vmSizes"))
+        words = f"VMs differ: {used}. New VMs get the first size that is available"
+        draft.comments.append(((*above, "sizes"), words))
+    mix = scale_set.entries("properties.skuProfile.vmSizes")
+    ranked = (one.text("name") for one in sorted(mix, key=lambda one: one.number("rank") or 0))
+    has_profile = bool(scale_set["properties.virtualMachineProfile"])
+    of_profile = unless(text(scale_set.value, "sku.name"), "Mix") if has_profile else None
     names: dict[str, str] = {}
-    for size in (*(size for size, _ in counts.most_common()), *mix):
+    for size in filter(None, (*(size for size, _ in counts.most_common()), *ranked, of_profile)):
         names.setdefault(size.lower(), size)
     return list(names.values())
 
 
 def _spot(
-    vms: Sequence[VmTemplate], typical: VmTemplate, scale_set: Resource, comments: list[Comment]
+    draft: Draft, above: Path, vms: Sequence[VmTemplate], model: VmTemplate, scale_set: Source
 ) -> Fields:
-    spot = [one for one in vms if one.is_spot]
-    profile = at(scale_set, "properties.virtualMachineProfile")
-    models = [at(one.vm, "properties") for one in spot] or [profile or at(typical.vm, "properties")]
-    if text(models[0], "priority").lower() not in {"spot", "low"}:
+    """``model`` says whether new VMs are Spot VMs if none of the existing ones is."""
+    spot = {one.name: one.spot for one in vms if one.spot}
+    terms = Counter(spot.values()).most_common(1)[0][0] if spot else model.spot
+    if terms is None:
         return {}
-    mix = at(scale_set, "properties.priorityMixPolicy")
-    regular = len(vms) - len(spot)
+    mix, regular = scale_set["properties.priorityMixPolicy"], len(vms) - len(spot)
     if vms:
         origin = "that of the scale set" if mix else "derived from these numbers"
-        comments.append(
-            (("spot",), f"{regular} Regular and {len(spot)} Spot VMs exist. The mix is {origin}")
+        words = f"{regular} Regular and {len(spot)} Spot VMs exist. The mix is {origin}"
+        draft.comments.append(((*above, "spot"), words))
+    if others := [name for name, own in spot.items() if own != terms]:
+        words = (
+            f"VMs differ: evictionPolicy or billingProfile.maxPrice is different on {some(others)}"
         )
-    terms = Counter(
-        (text(one, "evictionPolicy") or "Deallocate", at(one, "billingProfile.maxPrice") or -1)
-        for one in models
-    )
-    (policy, price), _ = terms.most_common(1)[0]
-    comments += _other_terms(spot, policy, price)
+        draft.remarks.append(((*above, "spot"), words))
     return present(
-        baseRegular=(number(mix, "baseRegularPriorityCount") or 0) if mix else regular,
-        regularPercentageAboveBase=number(mix, "regularPriorityPercentageAboveBase") or 0,
-        evictionPolicy=policy,
-        maxPrice=unless(price, -1),
+        baseRegular=(mix.number("baseRegularPriorityCount") or 0) if mix else regular,
+        regularPercentageAboveBase=mix.number("regularPriorityPercentageAboveBase") or 0,
+        evictionPolicy=terms.eviction_policy,
+        maxPrice=unless(terms.max_price, -1),
     )
-
-
-def _other_terms(spot: Sequence[VmTemplate], policy: str, price: object) -> Iterator[Comment]:
-    for path, wanted, default in (
-        ("evictionPolicy", policy, "Deallocate"),
-        ("billingProfile.maxPrice", price, -1),
-    ):
-        names = [
-            one.name for one in spot if (at(one.vm, f"properties.{path}") or default) != wanted
-        ]
-        if names:
-            yield ("spot",), f"VMs differ: {path.rpartition('.')[2]} is different on {some(names)}"

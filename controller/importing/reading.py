@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
@@ -13,6 +14,7 @@ from controller.importing.fleet_spec import check_suitable
 from controller.importing.inventory import (
     AUTOSCALE,
     AVAILABILITY_SETS,
+    RULE_ASSOCIATIONS,
     SETS,
     CannotImportError,
     Inventory,
@@ -24,8 +26,9 @@ from controller.importing.inventory import (
 )
 from controller.importing.old_sets import any_set_ref, is_old, set_id
 from controller.importing.vm_template import profile_as_vm
-from providers.base import Provider
-from providers.errors import Conflict, Forbidden, Rejected, Transient
+from providers.base import Provider, balancer_of
+from providers.errors import Conflict, Forbidden, NotFound, Rejected, Transient
+from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -34,6 +37,7 @@ if TYPE_CHECKING:
     from controller.importing.inventory import Resource
     from providers.base import Document, ScaleSetRef, ScaleSetSnapshot
 
+_AT_ONCE = 16
 _WHY_NOT = {
     Phase.DELETING: "Azure is deleting them",
     Phase.EVICTED: "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them",
@@ -107,7 +111,8 @@ class Reader:
         autoscale, warnings = await self._autoscale(ref)
         warnings += (*_not_running(snapshot), *_read_only(ref, snapshot))
         not_adopted = dict(_not_adopted(snapshot))
-        return Inventory(ref, scale_set, vms, related, autoscale, "", not_adopted, warnings)
+        found = Inventory(ref, scale_set, vms, related, autoscale, "", not_adopted, warnings)
+        return await self._with_rules(found)
 
     async def _old_set(self, ref: ScaleSetRef, old: Resource, kind: str) -> Inventory:
         """An availability set names its VMs. A Uniform scale set has a VM profile, which describes them."""
@@ -115,7 +120,22 @@ class Reader:
         vms = await self._read_extensions(await self._all(ids, {"$expand": "userData"}))
         related = await self._related([*vms, profile_as_vm(old) or {}])
         autoscale, warnings = await self._autoscale(ref) if kind == SETS else ((), ())
-        return Inventory(ref, old, vms, related, autoscale, warnings=warnings)
+        return await self._with_rules(
+            Inventory(ref, old, vms, related, autoscale, warnings=warnings)
+        )
+
+    async def _with_rules(self, inventory: Inventory) -> Inventory:
+        """Add the associations of a set and its VMs with data collection rules."""
+        ids = (text(one, "id") for one in (inventory.scale_set, *inventory.vms))
+        paths = [f"{one}{RULE_ASSOCIATIONS}" for one in ids if not is_availability_set(one)]
+        lists: list[Sequence[Document]] = []
+        try:
+            for start in range(0, len(paths), _AT_ONCE):
+                lists += await asyncio.gather(*map(self._list, paths[start : start + _AT_ONCE]))
+        except (Forbidden, Conflict, NotFound, Rejected) as error:
+            warning = f"The data collection rules of the VMs could not be read ({error.code}). List them in `dataCollectionRules`"
+            return replace(inventory, warnings=(*inventory.warnings, warning))
+        return replace(inventory, associated=tuple(one for found in lists for one in found))
 
     async def with_data_disks(self, inventory: Inventory) -> Inventory:
         """Return an inventory that also has the documents of all data disks."""
@@ -160,11 +180,20 @@ class Reader:
         ]
         public = await self._all(text(one, "publicIPAddress.id") for one in addresses)
         disks = await self._all(one for vm in vms for one in _disks_without_facts(vm))
-        subnets = await self._subnets({text(one, "subnet.id").lower() for one in addresses} - {""})
-        return nics | public | disks | subnets
+        # The other disks only add details. Those of a VM whose creation has failed may not exist.
+        ids = {text(one, "managedDisk.id").lower() for vm in vms for one in _disks(vm)}
+        others = sorted(ids - disks.keys() - {""})
+        read = zip(others, await self._read(others), strict=True)
+        disks |= {key: one for key, one in read if one is not None}
+        pools = [one for ip in addresses for one in entries(ip, "loadBalancerBackendAddressPools")]
+        shared = {
+            *(text(one, "subnet.id").lower() for one in addresses),
+            *(balancer_of(text(one, "id")).lower() for one in pools),
+        }
+        return nics | public | disks | await self._shared(shared - {""})
 
-    async def _subnets(self, ids: set[str]) -> dict[str, Resource]:
-        """Subnets often belong to another team. The spec says if one could not be read."""
+    async def _shared(self, ids: set[str]) -> dict[str, Resource]:
+        """Subnets and load balancers often belong to another team. The spec says if one could not be read."""
         found: dict[str, Resource] = {}
         for one in sorted(ids):
             try:
@@ -247,9 +276,13 @@ def _read_only(ref: ScaleSetRef, snapshot: ScaleSetSnapshot) -> Iterator[str]:
         )
 
 
-def _disks_without_facts(vm: Resource) -> Iterator[str]:
+def _disks(vm: Resource) -> list[Resource]:
     storage = at(vm, "properties.storageProfile")
-    for disk in (at(storage, "osDisk"), *entries(storage, "dataDisks")):
-        is_known = at(disk, "diskSizeGB") and at(disk, "managedDisk.storageAccountType")
-        if not is_known and not at(disk, "diffDiskSettings"):
+    disks = (at(storage, "osDisk"), *entries(storage, "dataDisks"))
+    return [disk for disk in disks if not at(disk, "diffDiskSettings")]
+
+
+def _disks_without_facts(vm: Resource) -> Iterator[str]:
+    for disk in _disks(vm):
+        if not (at(disk, "diskSizeGB") and at(disk, "managedDisk.storageAccountType")):
             yield text(disk, "managedDisk.id")

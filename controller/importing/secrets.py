@@ -1,4 +1,8 @@
-"""Finds what must not be copied to a spec: values that look like secrets, and those that a file marks as secret."""
+"""Finds what must not be copied to a spec.
+
+A value is a secret if a file marks it as one, if it has the form of one, or if its key names a credential and the value
+can be one. The URL of a secret, the id of a vault or a number of seconds is none, whatever its key is.
+"""
 
 from __future__ import annotations
 
@@ -7,63 +11,115 @@ import json
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from controller.formats.redact import redact
+from controller.formats.redact import redact_text
 from controller.spec.yaml.secrets import is_secret_key
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator
-
-    from providers.base import Json
+    from collections.abc import Collection, Iterable, Iterator, Sequence
 
 _SHORTEST = 6
 """Shorter texts occur in other values by chance."""
-_SECRET_NAME = re.compile(
-    r"(?i:(?<!public)(?<!public_)key|(?<![a-z])(?:pat|pass|pw|sas))\d*$|[a-z](?:Pat|PAT|Pass|Pw|Sas|SAS)$"
+_VENDORS_NAME = re.compile(
+    r"(?i:(?<!public)(?<!public_)keys?|(?<![a-z])(?:pat|pass|pw|sas))\d*$|[a-z](?:Pat|PAT|Pass|Pw|Sas|SAS)$"
 )
-"""Vendors of extensions have many names for a key."""
+"""Vendors of extensions have many names for a key, which also name other things."""
+_ABOUT_A_SECRET = re.compile(
+    r"(?:name|id|type|kind|mode|method|path|file|location|store|version|algorithm|format|policy|provider|source|scope"
+    r"|audience|issuer|thumbprint|length|lifetime|expiry|expiration|timeout|interval|seconds|minutes|hours|days|ttl"
+    r"|ins|enabled|required|managementsettings)s?$"
+)
+"""The ends of keys such as ``secretName``, in lower case."""
+_IN_A_VAULT = re.compile(r"(?i)/subscriptions/\S+|https://[\w-]+\.(?:vault|managedhsm)\.[\w.:/-]+")
+_REFERENCE = re.compile(r"(?i)https?://[\w.:/-]+|true|false|PrivateSettingsRef:\w+")
+"""The last form names a protected setting of the DSC extension."""
+_WORDS = re.compile(r"[A-Za-z][a-z]*(?:[ _.-]?[A-Za-z][a-z]+)*+")
 _BASE64 = re.compile(r"[A-Za-z0-9+/]{12,}={0,2}")
+_LONG_WORD = re.compile(r"[A-Za-z0-9+]{24,}|(?<![\w/.])[A-Za-z0-9+/]{43}=")
+_PUBLIC = re.compile(r"(?:ssh-|ecdsa-)[\w@.-]+ AAAA|-----BEGIN (?:CERTIFICATE|PUBLIC KEY)-----")
+_CHANGES_OF_RANDOM_TEXT = 0.45
+"""The kind of character changes at 62% of the places of a random text, and at about 30% of those of a long name."""
 
 
-def is_secret(name: str, value: Json, known: Collection[str]) -> bool:
-    """Whether a value contains a secret, also in base64. ``known`` are the secrets of a state or template."""
-    if redact({name: value}) != {name: value}:
-        return True
-    for key, found in named_texts(value, name):
-        forms = [found, *_decoded(found)]
-        if len(found) >= _SHORTEST and _SECRET_NAME.search(key):
+def is_secret(keys: Sequence[str], value: object, known: Collection[str]) -> bool:
+    """Whether a value contains a secret, also in base64. ``keys`` lead to it; ``known`` are the secrets of a file."""
+    for path, found in _named_values(value, tuple(keys)):
+        decoded = list(_decoded(found))
+        forms = (found, *decoded)
+        if any(secret in form for secret in known for form in forms):
             return True
-        if redact(forms) != forms or any(one in form for one in known for form in forms):
+        if _is_credential(path, found) or any(redact_text(form) != form for form in forms):
+            return True
+        if not decoded and _is_random(found):
             return True
     return False
 
 
 def as_secrets(values: Iterable[object]) -> frozenset[str]:
-    """Return the texts in values that are marked as secret. An ARM id is none."""
-    found = (one for value in values for _, one in named_texts(value))
+    """Return the texts in values that are marked as secret. An ARM id or an address in a key vault is none."""
+    found = (text for value in values for _, text in _named_values(value))
     return frozenset(
-        one for one in found if len(one) >= _SHORTEST and not one.startswith("/subscriptions/")
+        text for text in found if len(text) >= _SHORTEST and not _IN_A_VAULT.fullmatch(text)
     )
 
 
 def under_secret_names(value: object) -> Iterator[str]:
-    """Yield the texts whose names say that they are secret."""
-    return (one for name, one in named_texts(value) if is_secret_key(name))
+    """Yield the texts that are credentials by their own keys."""
+    return (text for keys, text in _named_values(value) if _is_named(keys[-1:], text))
 
 
-def named_texts(value: object, name: str = "") -> Iterator[tuple[str, str]]:
-    """Yield each text in a value with its name, also those within a text that is a JSON object."""
+def _is_credential(keys: Sequence[str], text: str) -> bool:
+    if _is_named(keys[-1:], text):
+        return True
+    # Such keys, and those above the value, also have ordinary words below them.
+    is_opaque = len(text) >= _SHORTEST and not _WORDS.fullmatch(text) and not _is_reference(text)
+    if not keys or not is_opaque or _is_about_a_secret(keys[-1]):
+        return False
+    return bool(_VENDORS_NAME.search(keys[-1])) or _is_named(keys[:-1], text)
+
+
+def _is_named(keys: Sequence[str], text: str) -> bool:
+    names_one = any(is_secret_key(key) and not _is_about_a_secret(key) for key in keys)
+    return names_one and bool(text) and not _is_reference(text)
+
+
+def _is_about_a_secret(key: str) -> bool:
+    return _ABOUT_A_SECRET.search(re.sub(r"[^a-z]", "", key.lower())) is not None
+
+
+def _is_reference(text: str) -> bool:
+    return bool(_IN_A_VAULT.fullmatch(text) or _REFERENCE.fullmatch(text) or _PUBLIC.match(text))
+
+
+def _is_random(text: str) -> bool:
+    """Whether a text has a long word that a machine has drawn. Checksums and GUIDs have letters of only one case."""
+    if _PUBLIC.search(text) or _IN_A_VAULT.fullmatch(text):
+        return False
+    for word in _LONG_WORD.findall(text):
+        kinds = [(letter.isupper(), letter.islower()) for letter in word]
+        changes = sum(left != right for left, right in pairwise(kinds))
+        if len(set(kinds)) == 3 and changes >= _CHANGES_OF_RANDOM_TEXT * len(word):
+            return True
+    return False
+
+
+def _named_values(
+    value: object, keys: tuple[str, ...] = ()
+) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield each text and whole number in a value with its keys, also those within a text that is a JSON object."""
     if isinstance(value, Mapping):
-        for key, one in value.items():
-            yield from named_texts(one, str(key))
+        for key, inner in value.items():
+            yield from _named_values(inner, (*keys, str(key)))
     elif isinstance(value, list):
-        for one in value:
-            yield from named_texts(one, name)
-    elif isinstance(value, str):
-        yield name, value
+        for inner in value:
+            yield from _named_values(inner, keys)
+    elif isinstance(value, str | int):
+        yield keys, str(value)
         with suppress(ValueError):
-            yield from named_texts(json.loads(value) if value.lstrip()[:1] == "{" else None)
+            is_object = str(value).lstrip()[:1] == "{"
+            yield from _named_values(json.loads(str(value)) if is_object else None)
 
 
 def _decoded(value: str) -> Iterator[str]:

@@ -1,13 +1,16 @@
 """Converts resources of Terraform's azurerm provider to the ARM documents that Azure has for them.
 
 Each table maps a path in the ARM document to a path in the attributes. ``a|b`` are the names in different versions of
-the provider. A block is a list with one entry.
+the provider. A block is a list with one entry. The names of attributes that are not converted go into the key
+``terraform`` of the document, where they are reported like any other property that a spec lacks.
 """
 
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any
+import re
+from functools import partial
+from typing import TYPE_CHECKING
 
 from controller.importing.inventory import (
     AUTOSCALE,
@@ -16,13 +19,14 @@ from controller.importing.inventory import (
     VMS,
     CannotImportError,
     at,
-    entries,
-    mapping,
+    put,
     text,
 )
+from controller.importing.source import Source
+from controller.importing.vm_template import BESIDE_THE_PROFILE
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from controller.importing.inventory import Fields, Resource
 
@@ -64,7 +68,8 @@ _MODEL = {
     "capacityReservation.capacityReservationGroup.id": "capacity_reservation_group_id",
     "hostGroup.id": "dedicated_host_group_id|host_group_id",
     "host.id": "dedicated_host_id",
-    "galleryApplications": "gallery_application",
+    "osProfile.allowExtensionOperations": "allow_extension_operations|extension_operations_enabled",
+    "additionalCapabilities.ultraSSDEnabled": "additional_capabilities.0.ultra_ssd_enabled",
     "additionalCapabilities.hibernationEnabled": "additional_capabilities.0.hibernation_enabled",
     "securityProfile.encryptionAtHost": "encryption_at_host_enabled",
     "diagnosticsProfile.bootDiagnostics.storageUri": "boot_diagnostics.0.storage_account_uri",
@@ -75,8 +80,7 @@ _GUEST = {
     "disablePasswordAuthentication": "disable_password_authentication",
     "enableAutomaticUpdates": "automatic_updates_enabled|enable_automatic_updates",
     "timeZone": "timezone",
-    "winRM": "winrm_listener",
-    "additionalUnattendContent": "additional_unattend_content",
+    "provisionVMAgent": "provision_vm_agent",
     "patchSettings.patchMode": "patch_mode",
     "patchSettings.assessmentMode": "patch_assessment_mode",
     "patchSettings.enableHotpatching": "hotpatching_enabled",
@@ -88,8 +92,12 @@ _SET = {
     "sku.name": "sku_name|sku",
     "sku.capacity": "instances",
     "properties.platformFaultDomainCount": "platform_fault_domain_count",
+    "properties.zoneBalance": "zone_balance",
+    "properties.skuProfile.allocationStrategy": "sku_profile.0.allocation_strategy",
     "properties.upgradePolicy.mode": "upgrade_mode",
     "properties.automaticRepairsPolicy.enabled": "automatic_instance_repair.0.enabled",
+    "properties.automaticRepairsPolicy.gracePeriod": "automatic_instance_repair.0.grace_period",
+    "properties.automaticRepairsPolicy.repairAction": "automatic_instance_repair.0.action",
     "properties.priorityMixPolicy.baseRegularPriorityCount": "priority_mix.0.base_regular_count",
     "properties.priorityMixPolicy.regularPriorityPercentageAboveBase": "priority_mix.0.regular_percentage_above_base",
 }
@@ -101,6 +109,7 @@ _EXTENSION = {
     "properties.typeHandlerVersion": "type_handler_version",
     "properties.autoUpgradeMinorVersion": "auto_upgrade_minor_version|auto_upgrade_minor_version_enabled",
     "properties.enableAutomaticUpgrade": "automatic_upgrade_enabled",
+    "properties.forceUpdateTag": "force_update_tag|force_extension_execution_on_change",
     "properties.suppressFailures": "failure_suppression_enabled",
     "properties.provisionAfterExtensions": "provision_after_extensions|extensions_to_provision_after_vm_creation",
     "properties.protectedSettings": "protected_settings",
@@ -108,6 +117,7 @@ _EXTENSION = {
     "properties.protectedSettingsFromKeyVault.sourceVault.id": "protected_settings_from_key_vault.0.source_vault_id",
 }
 _NIC = {
+    "tags": "tags",
     "id": "id",
     "properties.primary": "primary",
     "properties.enableAcceleratedNetworking": "accelerated_networking_enabled|enable_accelerated_networking",
@@ -125,10 +135,29 @@ _ADDRESS = {
 _PUBLIC_IP = {
     "id": "id",
     "name": "name",
+    "tags": "tags",
+    "zones": "zones",
     "sku.name": "sku",
+    "sku.tier": "sku_tier",
+    "properties.publicIPAllocationMethod": "allocation_method",
+    "properties.publicIPAddressVersion": "ip_version|version",
+    "properties.ddosSettings.protectionMode": "ddos_protection_mode",
     "properties.idleTimeoutInMinutes": "idle_timeout_in_minutes",
     "properties.publicIPPrefix.id": "public_ip_prefix_id",
     "properties.dnsSettings.domainNameLabel": "domain_name_label",
+}
+_MANAGED_DISK = {
+    "id": "id",
+    "tags": "tags",
+    "zones": "zone",
+    "sku.name": "storage_account_type",
+    "properties.diskSizeGB": "disk_size_gb",
+    "properties.creationData.createOption": "create_option",
+    "properties.encryption.diskEncryptionSetId": "disk_encryption_set_id",
+    "properties.networkAccessPolicy": "network_access_policy",
+    "properties.tier": "tier",
+    "properties.diskIOPSReadWrite": "disk_iops_read_write",
+    "properties.diskMBpsReadWrite": "disk_mbps_read_write",
 }
 ASSOCIATIONS = {
     "loadBalancerBackendAddressPools": ("load_balancer_backend_address_pool_ids", "backend_address_pool", "backend_address_pool_id"),
@@ -139,173 +168,199 @@ ASSOCIATIONS = {
 """The attribute in a scale set; for a single interface, the kind of association and its attribute."""
 _OTHERS = {
     "azurerm_public_ip": ("", _PUBLIC_IP),
-    "azurerm_managed_disk": ("", {"id": "id", "sku.name": "storage_account_type", "properties.diskSizeGB": "disk_size_gb"}),
+    "azurerm_managed_disk": ("", _MANAGED_DISK),
+    "azurerm_monitor_data_collection_rule_association": ("Microsoft.Insights/dataCollectionRuleAssociations", _TOP | {"properties.dataCollectionRuleId": "data_collection_rule_id"}),
+    # The last entry for a subnet counts, as a NAT gateway has priority in Azure.
+    "azurerm_subnet": ("", {"id": "id"}),
+    "azurerm_subnet_route_table_association": ("", {"id": "subnet_id", "properties.routeTable.id": "route_table_id"}),
     "azurerm_subnet_nat_gateway_association": ("", {"id": "subnet_id", "properties.natGateway.id": "nat_gateway_id"}),
     "azurerm_monitor_autoscale_setting": (AUTOSCALE, _TOP | {"properties.enabled": "enabled", "properties.targetResourceUri": "target_resource_id"}),
     "azurerm_availability_set": (AVAILABILITY_SETS, _TOP | {"properties.platformFaultDomainCount": "platform_fault_domain_count"}),
 }  # fmt: skip
+_ATTACHMENTS = (
+    "azurerm_virtual_machine_data_disk_attachment",
+    "azurerm_virtual_machine_implicit_data_disk_from_source",
+)
+_CONVERTED = re.compile(
+    r"azurerm_(?:(?:linux|windows|orchestrated)_virtual_machine\w*|virtual_machine(?:_scale_set)?_extension"
+    r"|network_interface(?:_(?:\w*backend_address_pool|\w*security_group|nat_rule)_association)?)"
+)
+"""The types that the functions below convert."""
+_HARMLESS = frozenset(
+    """id name location resource_group_name timeouts unique_id virtual_machine_id virtual_machine_scale_set_id
+    principal_id tenant_id computer_name computer_name_prefix username network_api_version platform_fault_domain
+    os_managed_disk_id private_ip_address private_ip_addresses public_ip_addresses ip_address fqdn mac_address
+    applied_dns_servers internal_domain_name_suffix platform_update_domain_count managed
+    vm_agent_platform_updates_enabled""".split()  # noqa: SIM905 -- five lines instead of 26
+)
+"""Attributes that are names, or that Azure reports."""
+_ON_BY_DEFAULT = frozenset({"public_network_access_enabled"})
+"""A state has false or 0 for all other attributes that are not set."""
 
 
 def arm_resources(by_type: _ByType) -> list[Resource]:
     """Convert the resources that describe scale sets and their VMs. ``by_type`` has their attributes."""
     found: list[Resource] = [
-        {"type": kind, **_converted(one, table)}
-        for name, (kind, table) in _OTHERS.items()
-        for one in by_type.get(name, ())
+        # They are reported if they refer to a scale set or a VM.
+        {"type": kind, "id": at(one, "id"), "name": at(one, "name") or kind, "properties": one}
+        for kind, resources in by_type.items()
+        if kind.startswith(("azurerm_", "azapi_"))
+        and not (kind in _OTHERS or kind in _ATTACHMENTS or _CONVERTED.fullmatch(kind))
+        for one in resources
     ]
-    found += map(_scale_set, by_type.get("azurerm_orchestrated_virtual_machine_scale_set", ()))
-    found += map(_extension, by_type.get("azurerm_virtual_machine_extension", ()))
-    found += (
-        _extension(one) | {"type": f"{SETS}/extensions"}
-        for one in by_type.get("azurerm_virtual_machine_scale_set_extension", ())
-    )
-    found += (_interface(one, by_type) for one in by_type.get("azurerm_network_interface", ()))
+
+    def add(name: str, convert: Callable[[Source], Fields], **more: str) -> None:
+        found.extend(_accounted(one, convert) | more for one in by_type.get(name, ()))
+
+    for name, (kind, table) in _OTHERS.items():
+        add(name, partial(_converted, table=table), type=kind)
+    add("azurerm_orchestrated_virtual_machine_scale_set", _scale_set)
+    add("azurerm_virtual_machine_extension", _extension)
+    add("azurerm_virtual_machine_scale_set_extension", _extension, type=f"{SETS}/extensions")
+    add("azurerm_network_interface", partial(_interface, by_type=by_type))
     for system in ("linux", "windows"):
-        vms = by_type.get(f"azurerm_{system}_virtual_machine", ())
-        found += (_vm(one, system, by_type) for one in vms)
-        uniform = by_type.get(f"azurerm_{system}_virtual_machine_scale_set", ())
-        found += (_scale_set(one, system) for one in uniform)
+        add(f"azurerm_{system}_virtual_machine", partial(_vm, system=system, by_type=by_type))
+        uniform = partial(_scale_set, uniform_system=system)
+        add(f"azurerm_{system}_virtual_machine_scale_set", uniform)
     return found
 
 
-def _converted(attributes: Resource, table: Mapping[str, str]) -> Fields:
+def _accounted(attributes: Resource, convert: Callable[[Source], Fields]) -> Fields:
+    source = Source.of(attributes)
+    found = convert(source)
+    put(found, "terraform", {part.path: True for part in source.left_over(_is_harmless)})
+    return found
+
+
+def _is_harmless(part: Source) -> bool:
+    name = part.place[-1] if part.place else ""
+    # In a VM this is its address, and in a scale set a block.
+    is_address = name == "public_ip_address" and isinstance(part.value, str)
+    return name in _HARMLESS or is_address or part.value == (name in _ON_BY_DEFAULT)
+
+
+def _converted(attributes: Source, table: Mapping[str, str]) -> Fields:
     found: Fields = {}
     for path, names in table.items():
-        values = (at(attributes, name) for name in names.split("|"))
-        _put(found, path, next((one for one in values if one not in (None, "")), None))
+        values = [attributes.whole(name) for name in names.split("|")]
+        put(found, path, next((one for one in values if one not in (None, "")), None))
     return found
 
 
-def _put(document: Fields, path: str, value: Any) -> None:
-    if value in (None, "", [], {}):
-        return
-    *above, last = path.split(".")
-    for name in above:
-        document = document.setdefault(name, {})
-    document[last] = value
-
-
-def _head(attributes: Resource, kind: str) -> Fields:
+def _head(attributes: Source, kind: str) -> Fields:
     found = {
         "type": kind,
         **_converted(attributes, _TOP | _PLAN | {"identity.type": "identity.0.type"}),
     }
-    identities = entries(attributes, "identity.0.identity_ids")
-    _put(found, "identity.userAssignedIdentities", {str(one): {} for one in identities})
+    identities = _texts(attributes, "identity.0.identity_ids")
+    put(found, "identity.userAssignedIdentities", {one: {} for one in identities})
     return found
 
 
-def _model(attributes: Resource, guest: Resource, system: str) -> Fields:
+def _texts(attributes: Source, name: str) -> list[str]:
+    return [entry.text() for entry in attributes.entries(name)]
+
+
+def _model(attributes: Source, guest: Source, system: str) -> Fields:
     """Convert what a VM and a VM profile have in common."""
     model = _converted(attributes, _MODEL)
-    image = text(attributes, "source_image_id")
+    image = attributes.text("source_image_id")
     galleries = {
         "/sharedgalleries/": "sharedGalleryImageId",
         "/communitygalleries/": "communityGalleryImageId",
     }
     key = next((one for start, one in galleries.items() if image.lower().startswith(start)), "id")
-    _put(model, f"storageProfile.imageReference.{key}", image)
-    _put(model, "storageProfile.osDisk", _converted(mapping(attributes, "os_disk.0"), _DISK))
-    _put(model, "storageProfile.osDisk.osType", system)
-    _put(
-        model,
-        "diagnosticsProfile.bootDiagnostics.enabled",
-        bool(at(attributes, "boot_diagnostics")),
-    )
-    _put(model, "osProfile.adminUsername", at(guest, "admin_username"))
-    _put(model, "osProfile.secrets", at(guest, "secret"))
-    _put(model, f"osProfile.{system}Configuration", _converted(guest, _GUEST))
-    keys = [{"keyData": at(one, "public_key")} for one in entries(guest, "admin_ssh_key")]
-    _put(model, "osProfile.linuxConfiguration.ssh.publicKeys", keys)
+    put(model, f"storageProfile.imageReference.{key}", image)
+    put(model, "storageProfile.osDisk", _converted(attributes["os_disk.0"], _DISK))
+    put(model, "storageProfile.osDisk.osType", system)
+    put(model, "diagnosticsProfile.bootDiagnostics.enabled", bool(attributes["boot_diagnostics"]))
+    put(model, "osProfile.adminUsername", guest.text("admin_username"))
+    put(model, "osProfile.adminPassword", guest.text("admin_password"))
+    put(model, "osProfile.secrets", guest.whole("secret"))
+    put(model, f"osProfile.{system}Configuration", _converted(guest, _GUEST))
+    keys = [{"keyData": one.text("public_key")} for one in guest.entries("admin_ssh_key")]
+    put(model, "osProfile.linuxConfiguration.ssh.publicKeys", keys)
     uefi = {"secureBootEnabled": "secure_boot_enabled", "vTpmEnabled": "vtpm_enabled"}
     if any(_converted(attributes, uefi).values()):
-        is_confidential = at(attributes, "os_disk.0.security_encryption_type")
-        _put(
-            model,
-            "securityProfile.securityType",
-            "ConfidentialVM" if is_confidential else "TrustedLaunch",
-        )
-        _put(model, "securityProfile.uefiSettings", _converted(attributes, uefi))
+        is_confidential = attributes["os_disk.0.security_encryption_type"]
+        kind = "ConfidentialVM" if is_confidential else "TrustedLaunch"
+        put(model, "securityProfile.securityType", kind)
+        put(model, "securityProfile.uefiSettings", _converted(attributes, uefi))
     return model
 
 
-def _vm(attributes: Resource, system: str, by_type: _ByType) -> Fields:
+def _vm(attributes: Source, system: str, by_type: _ByType) -> Fields:
     model = _model(attributes, attributes, system)
-    attachments = [
-        *by_type.get("azurerm_virtual_machine_data_disk_attachment", ()),
-        *by_type.get("azurerm_virtual_machine_implicit_data_disk_from_source", ()),
-    ]
+    attachments = [one for kind in _ATTACHMENTS for one in by_type.get(kind, ())]
     disks = [
-        _converted(one, _DISK) for one in _naming(attachments, "virtual_machine_id", attributes)
+        _accounted(one, partial(_converted, table=_DISK))
+        for one in _naming(attachments, "virtual_machine_id", attributes)
     ]
-    _put(model, "storageProfile.dataDisks", disks)
-    nics = [{"id": one} for one in entries(attributes, "network_interface_ids")]
-    _put(model, "networkProfile.networkInterfaces", nics)
-    zones = list(filter(None, [text(attributes, "zone")]))
+    put(model, "storageProfile.dataDisks", disks)
+    nics = [{"id": one} for one in _texts(attributes, "network_interface_ids")]
+    put(model, "networkProfile.networkInterfaces", nics)
+    zones = list(filter(None, [attributes.text("zone")]))
     return {**_head(attributes, VMS), "zones": zones, "properties": model}
 
 
-def _scale_set(attributes: Resource, uniform_system: str = "") -> Fields:
+def _scale_set(attributes: Source, uniform_system: str = "") -> Fields:
     """A Uniform scale set has its operating system in its type, and the settings for it among its own attributes."""
     found = _head(attributes, SETS) | _converted(attributes, _SET)
-    _put(found, "properties.orchestrationMode", "Uniform" if uniform_system else "Flexible")
-    sizes = [{"name": one} for one in entries(attributes, "sku_profile.0.vm_sizes")]
-    _put(found, "properties.skuProfile.vmSizes", sizes)
+    put(found, "properties.orchestrationMode", "Uniform" if uniform_system else "Flexible")
+    sizes = [{"name": one} for one in _texts(attributes, "sku_profile.0.vm_sizes")]
+    put(found, "properties.skuProfile.vmSizes", sizes)
+    rule = attributes.text("scale_in.0.rule") or attributes.text("scale_in_policy")
+    put(found, "properties.scaleInPolicy.rules", [rule] if rule else None)
     if not at(found, "sku.name"):
+        # The provider has defaults for these, although there is no VM profile to which they apply.
+        attributes.skip("priority", "max_bid_price", "extension_operations_enabled", "extensions_time_budget")  # fmt: skip
         return found
-    system = "windows" if at(attributes, "os_profile.0.windows_configuration") else "linux"
-    guest = mapping(attributes, f"os_profile.0.{system}_configuration.0")
+    system = "windows" if attributes["os_profile.0.windows_configuration"] else "linux"
+    guest = attributes[f"os_profile.0.{system}_configuration.0"]
     model = _model(attributes, guest or attributes, uniform_system or system)
-    disks = [_converted(one, _DISK) for one in entries(attributes, "data_disk")]
-    _put(model, "storageProfile.dataDisks", disks)
-    nics = [_interface(one, {}) for one in entries(attributes, "network_interface")]
-    _put(model, "networkProfile.networkInterfaceConfigurations", nics)
-    _put(
-        model,
-        "extensionProfile.extensions",
-        list(map(_extension, entries(attributes, "extension"))),
-    )
-    _put(found, "properties.virtualMachineProfile", model)
+    disks = [_converted(one, _DISK) for one in attributes.entries("data_disk")]
+    put(model, "storageProfile.dataDisks", disks)
+    nics = [_interface(one, {}) for one in attributes.entries("network_interface")]
+    put(model, "networkProfile.networkInterfaceConfigurations", nics)
+    extensions = [_extension(one) for one in attributes.entries("extension")]
+    put(model, "extensionProfile.extensions", extensions)
+    for name in BESIDE_THE_PROFILE:
+        put(found, f"properties.{name}", model.pop(name, None))
+    put(found, "properties.virtualMachineProfile", model)
     return found
 
 
-def _extension(attributes: Resource) -> Fields:
+def _extension(attributes: Source) -> Fields:
     found = {"type": f"{VMS}/extensions", **_converted(attributes, _EXTENSION)}
     try:
-        _put(found, "properties.settings", json.loads(text(attributes, "settings") or "{}"))
+        put(found, "properties.settings", json.loads(attributes.text("settings") or "{}"))
     except ValueError:
-        name = text(attributes, "name")
+        name = attributes.text("name")
         raise CannotImportError(f"the settings of the extension {name} are not JSON") from None
     return found
 
 
-def _interface(attributes: Resource, by_type: _ByType) -> Fields:
+def _interface(attributes: Source, by_type: _ByType) -> Fields:
     def associated(kind: str, name: str) -> list[str]:
         found = by_type.get(f"azurerm_network_interface_{kind}_association", ())
         return [text(one, name) for one in _naming(found, "network_interface_id", attributes)]
 
     nic = _converted(attributes, _NIC)
     for group in associated("security_group", "network_security_group_id"):
-        _put(nic, "properties.networkSecurityGroup.id", group)
+        put(nic, "properties.networkSecurityGroup.id", group)
     addresses = []
-    for block in entries(attributes, "ip_configuration"):
+    for block in attributes.entries("ip_configuration"):
         address = _converted(block, _ADDRESS)
-        _put(
-            address,
-            "publicIPAddressConfiguration",
-            _converted(mapping(block, "public_ip_address.0"), _PUBLIC_IP),
-        )
+        public = _converted(block["public_ip_address.0"], _PUBLIC_IP)
+        put(address, "publicIPAddressConfiguration", public)
         for path, (inline, kind, name) in ASSOCIATIONS.items():
-            _put(
-                address,
-                path,
-                [{"id": one} for one in (*entries(block, inline), *associated(kind, name))],
-            )
+            ids = (*_texts(block, inline), *associated(kind, name))
+            put(address, path, [{"id": one} for one in ids])
         addresses.append({"properties": address})
-    _put(nic, "properties.ipConfigurations", addresses)
+    put(nic, "properties.ipConfigurations", addresses)
     return nic
 
 
-def _naming(resources: Sequence[Resource], name: str, target: Resource) -> Iterator[Resource]:
+def _naming(resources: Sequence[Resource], name: str, target: Source) -> Iterator[Resource]:
     """Yield the resources whose attribute ``name`` is the id of ``target``."""
-    return (one for one in resources if text(one, name).lower() == text(target, "id").lower())
+    return (one for one in resources if text(one, name).lower() == target.text("id").lower())

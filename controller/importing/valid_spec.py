@@ -20,16 +20,22 @@ if TYPE_CHECKING:
 
 _OPTIONAL = frozenset({"template", "tags", "placement", "spot"})
 """Sections of which fields may be left out. They apply only to new VMs."""
+_NEEDED = frozenset({"sshPublicKeys", "dataDisks", "network", "nics", "identity", "extensions"})
+"""Fields of a template without a part of which new VMs may not work."""
 _REQUIRED = frozenset({"image", "subnet"})
 
 
 @dataclass(slots=True)
 class Draft:
-    """A spec that is not validated yet. ``warnings`` are printed, and are also its first comments."""
+    """A spec that is not validated yet. ``warnings`` are printed, and are also its first comments.
+
+    ``remarks`` say what new VMs do not get. They are printed, too, and are comments beside their fields.
+    """
 
     document: Fields
     comments: list[Comment] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    remarks: list[Comment] = field(default_factory=list)
 
     @property
     def spec(self) -> Fields:
@@ -57,12 +63,17 @@ def finish(draft: Draft) -> ImportedSpec:
     name = draft.document["metadata"]["name"]
     # Each round removes a field or allows a feature.
     while True:
-        comments = [*draft.comments, *(((), f"Warning: {one}") for one in draft.warnings)]
+        comments = [
+            *draft.comments,
+            *draft.remarks,
+            *(((), f"Warning: {one}") for one in draft.warnings),
+        ]
         lines = yaml_lines(draft.document, [(path, _sentence(one)) for path, one in comments])
         text = "".join(f"{line}\n" for line, _ in lines)
         compiled = compile_specs([SourceFile(f"{name}.yaml", text.encode())])
         if not compiled.errors:
-            return ImportedSpec(text, compiled.fleets[0], tuple(draft.warnings))
+            said = (*draft.warnings, *(_in_pool(draft, *remark) for remark in draft.remarks))
+            return ImportedSpec(text, compiled.fleets[0], said)
         error = compiled.errors[0]
         path = lines[error.line - 1][1] if 0 < error.line <= len(lines) else ()
         if not _allow(draft, error) and not _leave_out(draft, path, error):
@@ -70,6 +81,11 @@ def finish(draft: Draft) -> ImportedSpec:
                 f"no valid spec describes the fleet {name}: {_dotted(path) or 'spec'}: {error.message} ({error.code})",
                 error.help,
             )
+
+
+def _in_pool(draft: Draft, path: Path, words: str) -> str:
+    is_of_pool = path[1:2] == ("pools",)
+    return f"Pool {draft.spec['pools'][path[2]]['name']}: {words}" if is_of_pool else words
 
 
 def _sentence(words: str) -> str:
@@ -98,6 +114,10 @@ def _leave_out(draft: Draft, path: Path, error: Diagnostic) -> bool:
     for step in path[:-1]:
         parent = parent[step]
     del parent[path[-1]]
+    if inner[0] == "template" and inner[1] in _NEEDED:
+        pool: Any = draft.spec["pools"][path[2]] if path[1] == "pools" else draft.spec
+        entries = [*pool["template"].pop("missing", ()), _dotted(inner[1:])]
+        pool["template"] = {"missing": list(dict.fromkeys(entries)), **pool["template"]}
     draft.warnings.append(
         f"{_dotted(path)} is left out, because a spec cannot have it ({error.code}): {quoted(error.message)}"
     )

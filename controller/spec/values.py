@@ -294,9 +294,9 @@ class Pool:
     has_selected_sizes: bool = False
     """Whether ``sizes`` were selected by requirements, so that the location may lack some."""
     subnets: tuple[str, ...] = ()
+    """The subnets for the primary NIC, if the spec lists them. The template has the first one."""
     nat_rules: tuple[tuple[str, ...], ...] = ()
     """The inbound NAT rules of each NIC of a slot. They are no part of the template, so an edit replaces no VM."""
-    """The subnets for the primary NIC, if the spec lists them. The template has the first one."""
     missing: tuple[str, ...] = ()
     """What new VMs need and the template still lacks."""
 

@@ -15,6 +15,7 @@ from providers.arm_templates.values import (
     lowered,
     members,
     text,
+    unknown_among,
 )
 
 if TYPE_CHECKING:
@@ -25,8 +26,8 @@ _LONGEST_RANGE = 10_000
 
 def member(base: object, key: object) -> object:
     """A property, in any letter case, or an element. Raises ``LookupError`` with the reason."""
-    if base is UNKNOWN or key is UNKNOWN:
-        return UNKNOWN
+    if unknown := unknown_among((base, key)):
+        return unknown
     if isinstance(base, Mapping):
         if isinstance(key, str) and key in base:
             return base[key]
@@ -49,7 +50,7 @@ def _try_get(base: object, key: object, *keys: object) -> object:
         try:
             base = member(base, one)
         except LookupError:
-            return UNKNOWN if isinstance(base, Mapping) and UNKNOWN in base else None
+            return unknown_among(base) if isinstance(base, Mapping) else None
     return base
 
 

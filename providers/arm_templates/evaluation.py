@@ -19,12 +19,14 @@ from providers.arm_templates.syntax import (
 )
 from providers.arm_templates.values import (
     UNKNOWN,
+    Unknown,
     as_text,
     boolean,
     bounded,
-    has_unknown,
     lowered,
     text,
+    unknown_among,
+    unknown_in,
 )
 
 if TYPE_CHECKING:
@@ -154,8 +156,8 @@ def _node(node: Node, scope: Scope) -> object:
             raise invalid_expression(str(key), str(error)) from error
     try:
         return _call(node, scope)
-    except _UnknownResultError:
-        return UNKNOWN
+    except _UnknownResultError as error:
+        return error.args[0]
     except (LookupError, TypeError, ValueError, OverflowError) as error:
         # Python's text for a wrong number of arguments names our own functions.
         is_count = isinstance(error, TypeError) and "positional argument" in str(error)
@@ -174,25 +176,25 @@ def _call(node: Call, scope: Scope) -> object:
         _lambda(one, scope) if name in _WITH_LAMBDA and _is_lambda(one) else _node(one, scope)
         for one in node.arguments
     ]
-    if any(one is UNKNOWN for one in given) or (name in _COMPARING and has_unknown(given)):
-        return UNKNOWN
+    if unknown := unknown_in(given) if name in _COMPARING else unknown_among(given):
+        return unknown
     try:
         result = function(*given)
     except TypeError:
-        if has_unknown(given):
-            return UNKNOWN
+        if unknown := unknown_in(given):
+            return unknown
         raise
     return bounded(result) if name in _PLAIN else result
 
 
 def _function(spelled: str, scope: Scope) -> Callable[..., object]:
     name = spelled.lower()
+    if name in scope.functions:
+        return scope.functions[name]
     if name in _PLAIN:
         return _PLAIN[name]
     if name in _WITH_SCOPE:
         return partial(_WITH_SCOPE[name], scope)
-    if name in scope.functions:
-        return scope.functions[name]
     if name.startswith("list") and "." not in name:
         return lambda target, version, body=None: scope.action(
             spelled, text(target), text(version), body
@@ -214,8 +216,8 @@ def _lambda(node: Node, scope: Scope) -> Callable[..., object]:
             raise ValueError(f"its lambda can have at most {len(given)} variables")
         arguments = {**scope.arguments, **dict(zip(names, given, strict=False))}
         result = _node(body, replace(scope, arguments=arguments))
-        if result is UNKNOWN:
-            raise _UnknownResultError
+        if isinstance(result, Unknown):
+            raise _UnknownResultError(result)
         return result
 
     return call
@@ -224,14 +226,14 @@ def _lambda(node: Node, scope: Scope) -> Callable[..., object]:
 def _if(scope: Scope, condition: Node, then: Node, otherwise: Node) -> object:
     """Evaluate one branch. The other may be invalid, as in Azure."""
     value = _node(condition, scope)
-    return UNKNOWN if value is UNKNOWN else _node(then if boolean(value) else otherwise, scope)
+    return unknown_among([value]) or _node(then if boolean(value) else otherwise, scope)
 
 
 def _until(decisive: bool, scope: Scope, first: Node, second: Node, *others: Node) -> object:
     """Evaluate ``and`` or ``or`` up to the argument that decides."""
     for node in (first, second, *others):
         value = _node(node, scope)
-        if value is UNKNOWN or boolean(value) is decisive:
+        if isinstance(value, Unknown) or boolean(value) is decisive:
             return value
     return not decisive
 

@@ -52,7 +52,7 @@ class Scope:
         loops: Indexes of the enclosing copy loops by name. That of a resource or output also has the empty name.
         facts: What ``deployment()``, ``tenant()`` and the like return, by their names in lower case.
         action: Carries out a ``list`` function. Takes its name, a resource, an api-version and a body.
-        functions: The template's own functions, by their full names in lower case.
+        functions: The template's own functions, by their full names in lower case. They come before all others.
         arguments: The variables of the enclosing lambdas, by their names in lower case.
         now: Only set in the default value of a parameter, and so is ``new_guid``.
     """

@@ -7,17 +7,24 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Hashable, Iterable
 
 MAX_SIZE = 4 * 1024 * 1024
 """Azure's limit for an evaluated template, in bytes."""
 
 
+@dataclass(frozen=True, slots=True)
 class Unknown:
-    """A value that is only known when other resources exist. All its parts are unknown, too."""
+    """A value that is only known when other resources exist. All its parts are unknown, too.
+
+    ``names`` are those of the unknown values that it is made from, if the caller has named them.
+    """
+
+    names: tuple[str, ...] = ()
 
 
 UNKNOWN = Unknown()
@@ -32,10 +39,22 @@ _TYPE_NAMES = (
 )
 
 
+def unknown_among(values: Iterable[object]) -> Unknown | None:
+    """The unknown value that is made from these; None if none of them is unknown."""
+    found = [value for value in values if isinstance(value, Unknown)]
+    names = tuple(dict.fromkeys(name for value in found for name in value.names))
+    return (Unknown(names) if names else UNKNOWN) if found else None
+
+
+def unknown_in(value: object) -> Unknown | None:
+    """The same for a value and all its parts."""
+    parts = [*value, *value.values()] if isinstance(value, Mapping) else value
+    return unknown_among(map(unknown_in, parts) if isinstance(parts, list) else [value])
+
+
 def has_unknown(value: object) -> bool:
     """Whether a value or a part of it is unknown."""
-    parts = [*value, *value.values()] if isinstance(value, Mapping) else value
-    return any(map(has_unknown, parts)) if isinstance(parts, list) else value is UNKNOWN
+    return unknown_in(value) is not None
 
 
 def type_name(value: object) -> str:

@@ -27,6 +27,16 @@ def associations(world: World, rule: str) -> list[Association]:
     return found
 
 
+def rules_of(world: World, resource: str) -> dict[str, str]:
+    """Return the rules of a VM, by the ids of their associations."""
+    start = f"{resource}{INFIX}".lower()
+    return {
+        f"{resource}{INFIX}{key.removeprefix(start)}": str(entry["rule"])
+        for key, entry in world.documents.items()
+        if key.startswith(start) and world.vms.get(resource.lower())
+    }
+
+
 def associate(world: World, vm: str, name: str, rule: str) -> None:
     """Create or replace an association of the VM with this ARM id."""
     companion_faults.check_write(world, rule, vm)

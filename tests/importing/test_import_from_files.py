@@ -127,13 +127,13 @@ def test_unknown_value_is_not_guessed(shell: Shell, value: str) -> None:
     )
     spec = parsed(ran.out)["spec"]
     assert (spec["tags"], spec["suspend"]) == ({"team": "shop"}, True)
-    assert '"db-1.tags.id"' in ran.out
+    assert "--set tags.id=VALUE" in ran.out
 
 
 def test_needed_values_are_asked_for(shell: Shell) -> None:
     """Without the location or the size there is no spec, and the error names what is unknown."""
     for ran, name in (
-        (from_template(shell, size="Standard_E4s_v5"), "db.location"),
+        (from_template(shell, size="Standard_E4s_v5"), "--location"),
         (from_template(shell, "--location", "westeurope"), "hardwareProfile.vmSize"),
     ):
         assert (ran.code, ran.out) == (1, "")

@@ -331,7 +331,7 @@ def test_each_failed_read_fails_the_import(shop: Shop, failure: Reply) -> None:
     shop.imported("db")
     needed = ("/virtualmachine", "/networkinterfaces/", "/subnets/", "/autoscalesettings")
     paths = {one.path for one in shop.sent if any(part in one.path.lower() for part in needed)}
-    assert len(paths) == 7
+    assert len(paths) == 9
     for path in paths:
         shop.alter = lambda sent, reply, path=path: failure if sent.path == path else reply  # type: ignore[misc]
         with pytest.raises(ProviderError):

@@ -231,7 +231,7 @@ def test_login_by_password_is_no_drift() -> None:
     shop.scale_set("app")
     shop.vm("app-1")
     shop.vm("app-2", osProfile={"adminUsername": "dev", "adminPassword": "Not-a-real-0ne!"})
-    [warning] = shop.imported("app").warnings
+    warning = shop.imported("app").warnings[0]
     assert "app-2 (osProfile.adminUsername" in warning
     assert "does not match its spec" in warning
 

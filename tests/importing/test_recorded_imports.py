@@ -38,7 +38,7 @@ def as_inventory(resource: Any, related: dict[str, Any]) -> Inventory | None:
     )
     kind = text(resource, "type").lower()
     if kind == "microsoft.compute/virtualmachinescalesets":
-        return Inventory(ref, resource, related=related)
+        return Inventory(ref, resource | {"id": ref.id}, related=related)
     if kind != "microsoft.compute/virtualmachines":
         return None
     nics = at(resource, "properties.networkProfile.networkInterfaces") or ()
@@ -50,7 +50,7 @@ def as_inventory(resource: Any, related: dict[str, Any]) -> Inventory | None:
 
 @pytest.mark.slow
 def test_recorded_resources_are_described() -> None:
-    """Each Flexible scale set and each VM gets a valid spec, which differs from it only in passwords, as a comment says."""
+    """Each scale set and each VM gets a valid spec, which differs from it only in passwords, as a comment says."""
     related, count = recorded_resources(), 0
     for resource in related.values():
         inventory = as_inventory(resource, related)

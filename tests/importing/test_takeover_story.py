@@ -77,7 +77,10 @@ def test_all_names_give_one_spec(shell: Shell, arm: Arm) -> None:
         ("--all", "shop-rg", "--from-template", template),
     ):
         ran = run(shell, arm, "import", *words)
-        assert json.dumps(parsed(ran.out)).lower() == json.dumps(wanted).lower()
+        spec = parsed(ran.out)
+        # Only the files show that there is custom data.
+        assert ("customData" in spec["spec"]["template"].pop("missing", ())) is (len(words) > 1)
+        assert json.dumps(spec).lower() == json.dumps(wanted).lower()
         assert ("has custom data" in ran.err) is (len(words) > 1)
     # The state also has web, which does not exist.
     ran = run(shell, arm, "import", "--from-terraform", state, "--output-dir", "specs")

@@ -73,6 +73,13 @@ Examples:
 )
 @click.option("--parameters", metavar="FILE", help="Parameter file of the template.")
 @click.option(
+    "--set",
+    "supplied",
+    metavar="NAME=VALUE",
+    multiple=True,
+    help="Value of a parameter of the template, or one that `import` reports as unknown; repeatable.",
+)
+@click.option(
     "--location", metavar="NAME", help="Location of the resource group, if the template uses it."
 )
 @click.option(

@@ -12,11 +12,19 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.core.model.phrases import some
-from controller.importing.arm_template import evaluate_template
+from controller.importing.arm_template import DEPLOYMENTS, evaluate_template
 from controller.importing.az_output import inventories_in_output
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
-from controller.importing.inventory import SETS, CannotImportError, at, mapping, text
+from controller.importing.inventory import (
+    AVAILABILITY_SETS,
+    SETS,
+    VMS,
+    CannotImportError,
+    at,
+    mapping,
+    text,
+)
 from controller.importing.old_sets import any_set_ref, is_old, kind_of
 from controller.importing.secrets import as_secrets
 from controller.importing.terraform_state import inventories_in_state
@@ -68,6 +76,7 @@ class ImportRequest:
     location: str | None
     ignore_capacity: bool
     from_az: tuple[str, ...] = ()
+    supplied: tuple[str, ...] = ()
 
     @property
     def file(self) -> str | None:
@@ -89,6 +98,8 @@ class ImportRequest:
             (self.name and not self.scale_set, "--name needs one scale set, as GROUP/NAME"),
             (self.name and not _FLEET.fullmatch(self.name), "--name must have 1 to 36 lower-case letters, digits and hyphens, and start with a letter"),
             (self.parameters and not self.from_template, "--parameters needs --from-template"),
+            (self.supplied and not self.from_template, "--set needs --from-template"),
+            (not all(one.find("=") > 0 for one in self.supplied), "--set takes NAME=VALUE"),
         )  # fmt: skip
         for is_broken, message in rules:
             if is_broken:
@@ -182,22 +193,23 @@ def _in_template(
         subscription=target.subscription,
         group=target.group,
         location=request.location or "",
+        supplied=dict(one.split("=", 1) for one in request.supplied),
     )
     found = inventories_in(result.resources, file)
-    unknown = list(dict.fromkeys(map(quoted, result.unknown)))
-    if unknown and not found:
+    unknown = result.unknown(SETS, AVAILABILITY_SETS, VMS, DEPLOYMENTS)
+    if unknown and not any(target.matches(one.ref) for one in found):
         raise CannotImportError(
-            f"no scale set was found in {file}, and these values are unknown: {some(unknown)}",
-            "add --parameters, or read the group from Azure instead: evenkeel import --all GROUP",
+            f"no scale set was found in {file}, and these values are unknown: {', '.join(unknown)}",
+            "add --set or --parameters, or read the group from Azure instead: evenkeel import --all GROUP",
         )
     advice = (
         f"Remove the scale set and its VMs from {quoted(file)}: deploying it again would undo the adoption. "
         "Do not deploy the rest in complete mode or as a deployment stack that deletes resources: both would delete them"
     )
     warnings = []
-    if result.may_lack_sets and not target.name:
+    if (more := result.unknown(SETS, DEPLOYMENTS)) and not target.name:
         warnings.append(
-            f"Parts of {quoted(file)} could not be evaluated, and may have more scale sets. "
+            f"Parts of {quoted(file)} could not be evaluated, and may have more scale sets: {some(more)}. "
             "Without --from-template, all scale sets of the group are imported"
         )
     secrets = as_secrets(result.secure)
@@ -205,7 +217,8 @@ def _in_template(
         replace(
             one,
             warnings=(*([] if is_old(one.scale_set) else [advice]), *warnings, *one.warnings),
-            unknown=tuple(unknown),
+            unknown=result.unknown(f"{VMS}/extensions" if one.vms else f"{SETS}/extensions", VMS),
+            is_declaration=True,
             secrets=secrets,
         )
         for one in found

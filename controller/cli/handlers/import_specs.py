@@ -91,7 +91,9 @@ class _Import:
                 found = await reader.inventory(ref, check_capacity=check, kind=kind)
                 if in_file is not None:
                     warnings = (*in_file.warnings, *found.warnings)
-                    found = replace(found, warnings=warnings, secrets=in_file.secrets)
+                    found = replace(
+                        found, warnings=warnings, secrets=in_file.secrets, declared=in_file
+                    )
                 draft = self._draft(found)
                 self.specs.append(
                     await _checked_migration(draft, found, reader)

@@ -42,6 +42,20 @@ def list_of_vm(emulator: Emulator, request: Request) -> Reply:
     return paged(emulator, request, ids, lambda one: _document(one, str(documents[one]["rule"])))
 
 
+def list_of_resource(emulator: Emulator, request: Request) -> Reply:
+    """List the associations of a VM or a scale set."""
+    owner = "/".join(
+        (
+            ref_in(request).resource_group_id,
+            "providers/Microsoft.Compute",
+            request.params["kind"],
+            request.params["name"],
+        )
+    )
+    rules = data_collection.rules_of(emulator.world, owner)
+    return paged(emulator, request, list(rules), lambda one: _document(one, rules[one]))
+
+
 def put_association(emulator: Emulator, request: Request) -> Reply:
     """Associate a VM with a rule."""
     rule = str(mapping_in(request.document(), "properties").get("dataCollectionRuleId"))
@@ -72,6 +86,9 @@ def _document(association: str, rule: str) -> dict[str, object]:
 ROUTES = (
     Route("GET", f"{_GROUP}/{RULES}/{{rule}}/associations", list_associations),
     Route("GET", _OF_VM, list_of_vm),
+    Route(
+        "GET", f"{_GROUP}/Microsoft.Compute/{{kind}}/{{name}}{INFIX.rstrip('/')}", list_of_resource
+    ),
     Route("PUT", _ASSOCIATION, put_association),
     Route("DELETE", _ASSOCIATION, delete_association),
 )

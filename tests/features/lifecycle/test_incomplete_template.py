@@ -33,7 +33,7 @@ def test_creations_wait_for_a_person(mended: dict[str, Any]) -> None:
 @pytest.mark.parametrize(
     "more", [{"update": DELETE_FIRST}, {"update": quick(), "identity": {"keep": ["address"]}}]
 )
-def test_no_vm_is_given_up_for_a_replacement(more: dict[str, Any]) -> None:
+def test_no_vm_is_given_up(more: dict[str, Any]) -> None:
     """Neither a request nor a rollout that deletes first takes a VM out of service."""
     fleet = RunningFleet(**more)
     fleet.edit(template=template(NEW, missing=["customData"]))

@@ -105,6 +105,13 @@ class OpenApi:
             self._errors[key] = {text for error in errors for text in _messages(error)}
         return set(self._errors[key])
 
+    def request_schema(self, method: str, path: str) -> dict[str, Any]:
+        """Return the schema of the body of a request, with all references resolved."""
+        described = self.find(method, path)
+        assert described is not None, path
+        [body] = self.parameters(described, "body").values()
+        return self._schema(described.file, body["schema"])
+
     def examples(self, described: Described) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield the official examples of an operation, with their names."""
         for entry in described.raw.get("x-ms-examples", {}).values():
