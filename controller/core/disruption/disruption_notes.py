@@ -61,6 +61,8 @@ def done_to(one: Disruption) -> str:
     """Return what happens to a VM, as the word after "is": ``replaced``, ``restarted``."""
     if one.reason is Reason.DRAIN_ENDED:
         return "put back into service"
+    if one.stage is Stage.RESTING and one.waits and one.waits.reason is Prevented.PATCHES_FAILED:
+        return "not fully patched"
     if one.is_kept:
         return _DONE_TO[Action.DEALLOCATE]
     return "deleted" if one.reason in _SCALE_IN else _DONE_TO[one.action]

@@ -27,6 +27,7 @@ def test_failed_patches_stop_the_operation(remedy: str, patched: list[int]) -> N
     web.run(2)
     assert (web.names("installPatches"), web.stalled) == ([vm(1)], "PatchesFailed")
     assert web.serving == set(web.vms) == {vm(1), vm(2)}
+    assert "web-000001 was not fully patched" in web.said
     assert "Failed; 0 installed, 1 failed" in web.said
     if remedy == "by hand":
         web.by_hand(vm(1), InstallPatches("Linux"))
