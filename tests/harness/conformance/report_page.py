@@ -55,7 +55,8 @@ _OFFICIAL = """\
 
 `tests/harness/conformance/golden/requests.tsv` lists each kind of request that the adapter sends to ARM, with the operation against which
 its query and body were validated, in the api-version that is sent. Enumerations accept only the listed values, and each one that a spec can
-choose is sent. The tests fail if the adapter sends a kind that is not in the list, or has a call that `adapter_calls.py` does not reach.
+choose is sent. Two requests without parameters are not in these documents; the list marks them.
+The tests fail if the adapter sends a kind that is not in the list, or has a call that `adapter_calls.py` does not reach.
 To validate the requests and write the list, name a checkout of `Azure/azure-rest-api-specs`:
 
 ```sh

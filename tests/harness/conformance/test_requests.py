@@ -24,10 +24,13 @@ pytestmark = pytest.mark.slow
 
 VALIDATED = Path(__file__).parent / "golden" / "requests.tsv"
 _GIVEN_BY_AZURE = re.compile(r"/locations/[^/]+/(operations|operationResults)/", re.IGNORECASE)
-_ONLY_IN_THE_MANUAL = {
+_NOT_DESCRIBED = {
     "POST Microsoft.Network/loadBalancers/*/loadBalancingRules/*/health 2024-03-01": (
         "none: Microsoft's manual has it in this version, the documents from 2024-05-01; it has no parameters"
-    )
+    ),
+    "GET SUBSCRIPTION/Microsoft.Authorization/permissions 2022-04-01": (
+        "none: the documents have it for groups and resources only; it has no parameters"
+    ),
 }
 _ACCEPTED = re.compile(
     # The documents call their list of sizes deprecated.
@@ -74,8 +77,8 @@ def test_requests_match_their_documents() -> None:
         if found := described[kind]:
             operations.setdefault(kind.lower(), f"{kind}\t{found.raw['operationId']}")
             errors |= {f"{kind}: {one}" for one in request_errors(api, found, sent)}
-        elif kind in _ONLY_IN_THE_MANUAL and (sent.body, len(sent.query)) == (None, 1):
-            operations[kind.lower()] = f"{kind}\t{_ONLY_IN_THE_MANUAL[kind]}"
+        elif kind in _NOT_DESCRIBED and (sent.body, len(sent.query)) == (None, 1):
+            operations[kind.lower()] = f"{kind}\t{_NOT_DESCRIBED[kind]}"
         elif not _GIVEN_BY_AZURE.search(sent.path):
             errors.add(f"{kind} is not described")
     assert sorted(one for one in errors if not _ACCEPTED.search(one)) == []
