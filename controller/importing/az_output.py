@@ -15,11 +15,13 @@ from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
 from controller.importing.inventory import CannotImportError, at, entries, present, text
+from providers.arm_templates.values import UNKNOWN
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from controller.importing.inventory import Fields, Inventory, Resource
+    from controller.importing.supplied_values import SuppliedValues
 
 _OUTSIDE = frozenset(
     "etag extendedLocation id identity location managedBy name placement plan properties resources sku tags type zones".split()  # noqa: SIM905 -- one line instead of 14
@@ -39,7 +41,9 @@ _EVICTED = (
 )
 
 
-def inventories_in_output(saved: Mapping[str, bytes], file: str) -> list[Inventory]:
+def inventories_in_output(
+    saved: Mapping[str, bytes], file: str, supplied: SuppliedValues
+) -> list[Inventory]:
     """Return the sets in files, which are given by name. Raises ``CannotImportError``."""
     printed = [one for name, content in saved.items() for one in _printed(content, name)]
     by_id: dict[str, Resource] = {}
@@ -47,18 +51,25 @@ def inventories_in_output(saved: Mapping[str, bytes], file: str) -> list[Invento
         # Extensions are resources of their own, unless only their ids are listed.
         for one in (resource, *entries(resource, "resources")):
             key = text(one, "id").lower()
-            if at(one, "properties") or key not in by_id:
+            if key and (at(one, "properties") or key not in by_id):
                 by_id[key] = {"type": _type_in(text(one, "id")), **one}
     evicted = {text(one, "id") for one in printed if _is_evicted(one)}
     read = [one for one in by_id.values() if at(one, "properties")]
-    return [_with_gaps(one, by_id, evicted) for one in inventories_in(read, file)]
+    found = [
+        _with_extensions(_with_interfaces(one, supplied), by_id)
+        for one in inventories_in(read, file)
+    ]
+    supplied.check_all_used()
+    return [
+        replace(one, not_adopted=dict.fromkeys(_named(one, evicted), _EVICTED)) for one in found
+    ]
 
 
 def _printed(content: bytes, file: str) -> Iterator[Resource]:
     """Yield the resources in the output of one or more commands."""
     try:
         rest = content.decode(json.detect_encoding(content)).strip()
-        documents = []
+        documents: list[Any] = []
         while rest or not documents:
             document, end = json.JSONDecoder(parse_constant=str).raw_decode(rest)
             documents.append(document)
@@ -116,18 +127,61 @@ def _is_evicted(printed: Resource) -> bool:
     return is_spot and text(printed, "powerState").lower().startswith("vm deallocat")
 
 
-def _with_gaps(inventory: Inventory, by_id: Mapping[str, Resource], evicted: set[str]) -> Inventory:
-    """Name what the VMs refer to and the files lack, with the command that prints it."""
-    vms = [by_id[text(one, "id").lower()] for one in inventory.vms]
-    path = "properties.networkProfile.networkInterfaces"
-    listed = {
-        "az vm list --show-details": [one for vm in vms for one in entries(vm, "resources")],
-        "az network nic list": [one for vm in vms for one in entries(vm, path)],
+def _named(inventory: Inventory, ids: set[str]) -> list[str]:
+    return [text(vm, "name") for vm in inventory.vms if text(vm, "id") in ids]
+
+
+def _with_interfaces(inventory: Inventory, supplied: SuppliedValues) -> Inventory:
+    """Interfaces that the files lack are taken to be those of the VM profile. Without one, their settings are unknown."""
+    lacking = {
+        text(nic, "id"): text(vm, "id")
+        for vm in inventory.vms
+        for nic in entries(vm, "properties.networkProfile.networkInterfaces")
+        if not inventory.find(nic)
     }
-    unknown = []
-    for command, references in listed.items():
-        ids = (text(one, "id") for one in references if not inventory.find(one))
-        if names := sorted({quoted(one.rpartition("/")[2]) for one in ids}):
-            unknown.append(f"{some(names)} (add the output of `{command}`)")
-    not_adopted = {text(one, "name"): _EVICTED for one in vms if text(one, "id") in evicted}
-    return replace(inventory, unknown=tuple(unknown), not_adopted=not_adopted)
+    if not lacking:
+        return inventory
+    inventory = _with_unknown(inventory, lacking, "az network nic list")
+    if network := at(inventory.scale_set, "properties.virtualMachineProfile.networkProfile"):
+        vms = (
+            {**vm, "properties": {**vm["properties"], "networkProfile": network}}
+            if text(vm, "id") in lacking.values()
+            else vm
+            for vm in inventory.vms
+        )
+        return replace(inventory, vms=tuple(vms))
+    subnet, group, pool = (
+        {"id": supplied.complete(UNKNOWN, name)}
+        for name in ("subnet", "networkSecurityGroup", "loadBalancerBackendPool")
+    )
+    address = {"properties": {"subnet": subnet, "loadBalancerBackendAddressPools": [pool]}}
+    nic = {"properties": {"networkSecurityGroup": group, "ipConfigurations": [address]}}
+    related = {**inventory.related, **{one.lower(): nic for one in lacking}}
+    return replace(inventory, related=related)
+
+
+def _with_extensions(inventory: Inventory, by_id: Mapping[str, Resource]) -> Inventory:
+    """Add the extensions of which only the id was printed, so that they are reported as missing."""
+    profile = at(inventory.scale_set, "properties.virtualMachineProfile.extensionProfile")
+    known = {text(one, "name").lower() for one in entries(profile, "extensions")}
+    vms: list[Resource] = []
+    lacking: list[str] = []
+    for vm in inventory.vms:
+        stubs = [
+            one
+            for one in entries(by_id[text(vm, "id").lower()], "resources")
+            if not inventory.find(one) and _name(text(one, "id")).lower() not in known
+        ]
+        vms.append({**vm, "resources": [*vm["resources"], *stubs]})
+        lacking += (text(one, "id") for one in stubs)
+    return _with_unknown(replace(inventory, vms=tuple(vms)), lacking, "az vm list --show-details")
+
+
+def _with_unknown(inventory: Inventory, ids: Iterable[str], command: str) -> Inventory:
+    names = sorted({quoted(_name(one)) for one in ids})
+    unknown = [f"{some(names)} (add the output of `{command}`)"] if names else []
+    return replace(inventory, unknown=(*inventory.unknown, *unknown))
+
+
+def _name(arm_id: str) -> str:
+    return arm_id.rpartition("/")[2]

@@ -40,7 +40,7 @@ _CONVERTED = frozenset(
 
 def inventories_in(resources: Sequence[Resource], file: str) -> list[Inventory]:
     """Return the scale sets and availability sets that a file defines or that its VMs belong to. Each resource has ``id`` and ``type``."""
-    related = {text(one, "id").lower(): one for one in resources}
+    related = {text(one, "id").lower(): one for one in resources if text(one, "id")}
     for network in _of_type(resources, "Microsoft.Network/virtualNetworks"):
         for subnet in entries(network, "properties.subnets"):
             related[f"{text(network, 'id')}/subnets/{text(subnet, 'name')}".lower()] = subnet

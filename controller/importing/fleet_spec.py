@@ -149,7 +149,8 @@ def _incomplete(
 ) -> CannotImportError:
     places = [*map(quoted, unknown), *inventory.unknown]
     names = f"; these values are unknown: {', '.join(places)}" if places else ""
-    options = f"add {option}{set_options(unknown.values())} or --parameters FILE, or " if unknown else ""  # fmt: skip
+    parameters = " or --parameters FILE" if inventory.is_declaration else ""
+    options = f"add {option}{set_options(unknown.values())}{parameters}, or " if unknown else ""
     return CannotImportError(
         f"{inventory.file} does not show {what}{names}",
         f"{options}add --provider azure to read Azure",

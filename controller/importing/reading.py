@@ -137,12 +137,6 @@ class Reader:
             return replace(inventory, warnings=(*inventory.warnings, warning))
         return replace(inventory, associated=tuple(one for found in lists for one in found))
 
-    async def with_data_disks(self, inventory: Inventory) -> Inventory:
-        """Return an inventory that also has the documents of all data disks."""
-        path = "properties.storageProfile.dataDisks"
-        ids = (text(one, "managedDisk.id") for vm in inventory.vms for one in entries(vm, path))
-        return replace(inventory, related={**inventory.related, **await self._all(ids)})
-
     async def _members(self, ref: ScaleSetRef) -> ScaleSetSnapshot:
         """List the VMs in two ways, because each list can be outdated."""
         snapshot = await self.provider.observe(ref)

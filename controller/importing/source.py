@@ -92,7 +92,11 @@ class Source:
         return source.resource()
 
     def resource(self) -> Source:
-        """Take what identifies a resource. In a template, it can be unknown whether the resource exists."""
+        """Take what identifies a resource. In a template, it can be unknown whether the resource exists.
+
+        A source names in ``unknown`` what it could not give a place.
+        """
+        self.whole("unknown")
         self.flag("condition")
         self.skip(*_ENVELOPE)
         return self

@@ -27,7 +27,7 @@ def set_options(values: Iterable[Unknown]) -> str:
 class SuppliedValues:
     """Texts by name. Unless a name is one of ``exact``, it also stands for all that end with it, and for their ``id``."""
 
-    def __init__(self, texts: Mapping[str, str], exact: Collection[str]) -> None:
+    def __init__(self, texts: Mapping[str, str], exact: Collection[str] = ()) -> None:
         self._texts, self._exact = texts, exact
         self._used: set[str] = set()
 
@@ -61,7 +61,7 @@ class SuppliedValues:
         """Raise ``CannotImportError`` if a value went nowhere."""
         if unused := [quoted(name) for name in self._texts if name not in self._used]:
             raise CannotImportError(
-                f"--set names neither a parameter nor an unknown value of the template: {some(unused)}",
+                f"--set names neither a parameter nor an unknown value of the file: {some(unused)}",
                 "without it, `import` prints the name of each unknown value that it needs",
             )
 

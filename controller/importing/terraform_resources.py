@@ -2,7 +2,8 @@
 
 Each table maps a path in the ARM document to a path in the attributes. ``a|b`` are the names in different versions of
 the provider. A block is a list with one entry. The names of attributes that are not converted go into the key
-``terraform`` of the document, where they are reported like any other property that a spec lacks.
+``terraform`` of the document, where they are reported like any other property that a spec lacks. Unknown values of a plan
+that no single property stands for go into the key ``unknown``.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from controller.importing.inventory import (
 )
 from controller.importing.source import Source
 from controller.importing.vm_template import BESIDE_THE_PROFILE
+from providers.arm_templates.values import Unknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -229,6 +231,7 @@ def _accounted(attributes: Resource, convert: Callable[[Source], Fields]) -> Fie
     source = Source.of(attributes)
     found = convert(source)
     put(found, "terraform", {part.path: True for part in source.left_over(_is_harmless)})
+    put(found, "unknown", source.account.unknown)
     return found
 
 
@@ -242,9 +245,18 @@ def _is_harmless(part: Source) -> bool:
 def _converted(attributes: Source, table: Mapping[str, str]) -> Fields:
     found: Fields = {}
     for path, names in table.items():
-        values = [attributes.whole(name) for name in names.split("|")]
+        values = [_value(attributes, name) for name in names.split("|")]
         put(found, path, next((one for one in values if one not in (None, "")), None))
     return found
+
+
+def _value(attributes: Source, name: str) -> object:
+    """Take a value. One that a plan does not know goes into the document as it is."""
+    part = attributes[name]
+    if not isinstance(part.value, Unknown):
+        return part.whole()
+    part.skip("")
+    return part.value
 
 
 def _head(attributes: Source, kind: str) -> Fields:
@@ -275,7 +287,7 @@ def _model(attributes: Source, guest: Source, system: str) -> Fields:
     put(model, "storageProfile.osDisk.osType", system)
     put(model, "diagnosticsProfile.bootDiagnostics.enabled", bool(attributes["boot_diagnostics"]))
     put(model, "osProfile.adminUsername", guest.text("admin_username"))
-    put(model, "osProfile.adminPassword", guest.text("admin_password"))
+    put(model, "osProfile.adminPassword", _value(guest, "admin_password"))
     put(model, "osProfile.secrets", guest.whole("secret"))
     put(model, f"osProfile.{system}Configuration", _converted(guest, _GUEST))
     keys = [{"keyData": one.text("public_key")} for one in guest.entries("admin_ssh_key")]
@@ -313,7 +325,7 @@ def _scale_set(attributes: Source, uniform_system: str = "") -> Fields:
     put(found, "properties.scaleInPolicy.rules", [rule] if rule else None)
     if not at(found, "sku.name"):
         # The provider has defaults for these, although there is no VM profile to which they apply.
-        attributes.skip("priority", "max_bid_price", "extension_operations_enabled", "extensions_time_budget")  # fmt: skip
+        attributes.skip("priority", "max_bid_price", "extension_operations_enabled", "extensions_time_budget", "extension")  # fmt: skip
         return found
     system = "windows" if attributes["os_profile.0.windows_configuration"] else "linux"
     guest = attributes[f"os_profile.0.{system}_configuration.0"]
@@ -341,9 +353,9 @@ def _extension(attributes: Source) -> Fields:
 
 
 def _interface(attributes: Source, by_type: _ByType) -> Fields:
-    def associated(kind: str, name: str) -> list[str]:
+    def associated(kind: str, name: str) -> list[object]:
         found = by_type.get(f"azurerm_network_interface_{kind}_association", ())
-        return [text(one, name) for one in _naming(found, "network_interface_id", attributes)]
+        return [at(one, name) for one in _naming(found, "network_interface_id", attributes)]
 
     nic = _converted(attributes, _NIC)
     for group in associated("security_group", "network_security_group_id"):

@@ -1,4 +1,4 @@
-"""Reads the scale sets in a Terraform state, or in the output of ``terraform show -json``."""
+"""Reads the scale sets in a Terraform state, or in the output of ``terraform show -json`` for a state or a plan."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from controller.importing.terraform_removal import addresses_of
 from controller.importing.terraform_resources import arm_resources
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.importing.inventory import Inventory, Resource
+    from controller.importing.terraform_plan import Plan
 
 _Found = tuple[str, str, "Resource", list[object]]
 """The address, the type and the attributes of a resource, and those of its values that are marked as sensitive."""
@@ -34,8 +35,58 @@ def inventories_in_state(state: Resource, file: str) -> list[Inventory]:
     else:
         raise CannotImportError(
             f"{file} is not a Terraform state of version 4",
-            "write one with `terraform state pull` or `terraform show -json`",
+            "write one with `terraform state pull`, or a state or plan with `terraform show -json`",
         )
+    return _inventories(found, file)
+
+
+def is_plan(document: Resource) -> bool:
+    """Whether a document is a plan of Terraform."""
+    return any(at(document, one) is not None for one in ("planned_values", "resource_changes"))
+
+
+def inventories_in_plan(plan: Plan, file: str) -> list[Inventory]:
+    """Return the scale sets as they are after a plan. Raises ``CannotImportError``."""
+    if at(plan.document, "errored"):
+        raise CannotImportError(
+            f"{file} is a plan that has failed, and may lack resources",
+            "mend the errors of `terraform plan`, or import the state",
+        )
+    unplaced, found = plan.unplaced(), []
+    for address, change in plan.changes.items():
+        attributes = plan.attributes[address]
+        marked = list(_marked(attributes, at(change, "change.after_sensitive")))
+        if address not in unplaced:
+            found.append((address, text(change, "type"), attributes, marked))
+    plan.supplied.check_all_used()
+    unknown = tuple(
+        f"the place of {quoted(one)} (`{options}`)" for one, options in unplaced.items()
+    )
+    inventories = _inventories(found, file)
+    if unknown and not inventories:
+        raise CannotImportError(
+            f"no scale set was found in {file}, and these values are unknown: {', '.join(unknown)}",
+            "add --set, or apply the plan and import the state",
+        )
+    secrets, pending = as_secrets(plan.sensitive_variables()), list(plan.pending())
+    return [
+        replace(
+            one,
+            unknown=unknown,
+            secrets=one.secrets | secrets,
+            warnings=(*one.warnings, *_not_applied(one, plan, pending)),
+        )
+        for one in inventories
+    ]
+
+
+def _not_applied(inventory: Inventory, plan: Plan, pending: Sequence[str]) -> Iterator[str]:
+    parts = addresses_of(inventory, {one: plan.attributes[one] for one in pending})
+    if names := [quoted(address) for address, is_part in parts.items() if is_part]:
+        yield f"The plan has not been applied: it creates or changes {some(names)}"
+
+
+def _inventories(found: Sequence[_Found], file: str) -> list[Inventory]:
     by_type: defaultdict[str, list[Resource]] = defaultdict(list)
     for _, kind, attributes, _ in found:
         by_type[kind].append(attributes)

@@ -22,9 +22,9 @@ def saved(name: str) -> Any:
     return json.loads((SAVED / f"{name}.json").read_text())
 
 
-def from_az(shell: Shell, *documents: Any) -> Ran:
+def from_az(shell: Shell, *documents: Any, words: tuple[str, ...] = ()) -> Ran:
     files = (shell.write(f"{at}.json", json.dumps(one)) for at, one in enumerate(documents))
-    return shell.run("import", *(word for one in files for word in ("--from-az", one)))
+    return shell.run("import", *(word for one in files for word in ("--from-az", one)), *words)
 
 
 def said(ran: Ran) -> str:
@@ -37,7 +37,7 @@ def test_profile_and_list_of_vms(shell: Shell) -> None:
     spec = parsed(ran.out)["spec"]
     assert (spec["adopt"], spec["suspend"]) == (["web_187cd166", "web_cc6b1ace"], True)
     assert spec["template"]["network"]["subnet"] == SUBNET
-    assert "but not the names" not in said(ran)
+    assert ("but not the names" in said(ran), "VMs differ" in said(ran)) == (False, False)
     assert "but not the names" in said(from_az(shell, saved("az-vmss-show")))
 
 
@@ -58,8 +58,12 @@ def test_missing_lists_are_named(shell: Shell) -> None:
     scale_set, vms = saved("az-vmss-show-db"), saved("az-vm-list")[:2]
     ran = from_az(shell, scale_set, vms)
     assert (ran.code, "az network nic list" in said(ran)) == (1, True)
+    ran = from_az(shell, scale_set, vms, words=("--set", f"subnet={SUBNET}"))
+    template = parsed(ran.out)["spec"]["template"]
+    assert (template["network"]["subnet"], len(template["missing"])) == (SUBNET, 3)
     ran = from_az(shell, scale_set, vms, saved("az-nic-list"))
-    assert (ran.code, "az vm list --show-details" in said(ran)) == (0, True)
+    assert parsed(ran.out)["spec"]["template"]["missing"] == ["extensions"]
+    assert "az vm list --show-details" in said(ran)
 
 
 def test_older_az(shell: Shell) -> None:

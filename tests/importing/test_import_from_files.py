@@ -195,7 +195,7 @@ def test_usage_of_import(shell: Shell, words: tuple[str, ...], message: str) -> 
     assert (ran.code, ran.out, message in ran.err) == (64, "", True)
 
 
-def _places(value: Any) -> list[tuple[Any, Any]]:
+def places(value: Any) -> list[tuple[Any, Any]]:
     """Return each container in a document with each of its keys."""
     keys = (
         list(value)
@@ -204,7 +204,7 @@ def _places(value: Any) -> list[tuple[Any, Any]]:
         if isinstance(value, list)
         else ()
     )
-    return [found for key in keys for found in ((value, key), *_places(value[key]))]
+    return [found for key in keys for found in ((value, key), *places(value[key]))]
 
 
 @pytest.mark.parametrize("seed", one_in(61, range(240)))
@@ -212,7 +212,7 @@ def test_damaged_values_cause_no_crash(shell: Shell, seed: int) -> None:
     """With values of a wrong type anywhere in the file, there is a valid spec or an ordinary error."""
     random = Random(seed)
     document = json.loads(json.dumps(terraform_state() if seed % 2 else arm_template()))
-    for parent, key in random.sample(_places(document), 6):
+    for parent, key in random.sample(places(document), 6):
         parent[key] = random.choice(
             [None, True, -1, 1.5, "", "a\n#b", "[x(", [], [[1]], [{}], {"a": {}}]
         )

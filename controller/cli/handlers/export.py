@@ -38,7 +38,7 @@ def export_fleets(
         found = [await reader.inventory(one.ref, check_capacity=False) for one in prepared.fleets]
         if old := [one.ref.name for one in found if is_old(one.scale_set)]:
             raise CannotImportError(f"Evenkeel cannot manage {some(old)}: it is not Flexible")
-        return [await reader.with_data_disks(one) for one in found]
+        return found
 
     try:
         inventories = read_azure(source, read)

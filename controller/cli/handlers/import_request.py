@@ -27,7 +27,9 @@ from controller.importing.inventory import (
 )
 from controller.importing.old_sets import any_set_ref, is_old, kind_of
 from controller.importing.secrets import as_secrets
-from controller.importing.terraform_state import inventories_in_state
+from controller.importing.supplied_values import SuppliedValues
+from controller.importing.terraform_plan import Plan
+from controller.importing.terraform_state import inventories_in_plan, inventories_in_state, is_plan
 
 if TYPE_CHECKING:
     from controller.importing.inventory import Inventory, Resource
@@ -84,6 +86,11 @@ class ImportRequest:
         return self.from_terraform or self.from_template or next(iter(self.from_az), None)
 
     @property
+    def values(self) -> dict[str, str]:
+        """The texts of ``--set`` by name."""
+        return dict(one.split("=", 1) for one in self.supplied)
+
+    @property
     def names_subscription(self) -> bool:
         """Whether the source says itself which scale sets it has, and where they are."""
         return bool(self.from_terraform or self.from_az)
@@ -98,7 +105,7 @@ class ImportRequest:
             (self.name and not self.scale_set, "--name needs one scale set, as GROUP/NAME"),
             (self.name and not _FLEET.fullmatch(self.name), "--name must have 1 to 36 lower-case letters, digits and hyphens, and start with a letter"),
             (self.parameters and not self.from_template, "--parameters needs --from-template"),
-            (self.supplied and not self.from_template, "--set needs --from-template"),
+            (self.supplied and not self.file, "--set needs --from-template, --from-terraform or --from-az"),
             (not all(one.find("=") > 0 for one in self.supplied), "--set takes NAME=VALUE"),
         )  # fmt: skip
         for is_broken, message in rules:
@@ -132,9 +139,9 @@ def inventories_of_file(request: ImportRequest, target: Target) -> list[Inventor
     try:
         if request.from_az:
             saved = {_shown_file(one): _read(one, _shown_file(one)) for one in request.from_az}
-            found = inventories_in_output(saved, file)
+            found = inventories_in_output(saved, file, SuppliedValues(request.values))
         elif request.from_terraform:
-            found = inventories_in_state(_read_json(path, file), file)
+            found = _in_terraform(_read_json(path, file), file, request, target)
         else:
             found = _in_template(_read_json(path, file), file, request, target)
     except RecursionError:
@@ -180,6 +187,16 @@ def _parameters(path: str | None) -> Resource:
     return mapping(given, "parameters") if is_file else given
 
 
+def _in_terraform(
+    document: Resource, file: str, request: ImportRequest, target: Target
+) -> list[Inventory]:
+    supplied = SuppliedValues(request.values)
+    if is_plan(document):
+        return inventories_in_plan(Plan(document, target.subscription, supplied), file)
+    supplied.check_all_used()
+    return inventories_in_state(document, file)
+
+
 def _in_template(
     template: Resource, file: str, request: ImportRequest, target: Target
 ) -> list[Inventory]:
@@ -193,7 +210,7 @@ def _in_template(
         subscription=target.subscription,
         group=target.group,
         location=request.location or "",
-        supplied=dict(one.split("=", 1) for one in request.supplied),
+        supplied=request.values,
     )
     found = inventories_in(result.resources, file)
     unknown = result.unknown(SETS, AVAILABILITY_SETS, VMS, DEPLOYMENTS)
