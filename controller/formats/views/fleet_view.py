@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.conditions import scaling_conditions
 from controller.core.model.conditions import ConditionStatus
 from controller.core.status.conditions import PassFacts, conditions_after
+from controller.core.status.inability import CHANGES_STOPPED
 from controller.formats.text import time_text
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.instance_facts import InstanceTotals, instances_of, totals_of
@@ -90,7 +91,11 @@ class FleetView:
     @property
     def summary(self) -> str:
         """The status in one word; ``NotSeen`` if the fleet could not be observed since."""
-        return NOT_SEEN if self.is_outdated else self.status.summary
+        if self.is_outdated:
+            return NOT_SEEN
+        known = self.condition_history.conditions if self.condition_history else ()
+        is_stopped = any(one.reason == CHANGES_STOPPED for one in known)
+        return "Stalled" if is_stopped and self.status.summary != "Ready" else self.status.summary
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ import pytest
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
 from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.system.clock import LoopClock
+from controller.web.api import fleet_item
 from controller.web.fleet_health import health_of
 from providers.errors import Transient
 from providers.leases import Holder
@@ -161,6 +162,8 @@ def test_fleet_stays_if_all_disks_are_full(ids: str) -> None:
         assert await replicas.holders(600) == [0]
         health = health_of(replicas.all[0].state("web"))
         assert (health.status, health.message) == ("Stalled", FULL)
+        entry = fleet_item(replicas.all[0].state("web"))
+        assert entry["status"] == "Stalled"
 
     replicas.run(ids, script)
 
