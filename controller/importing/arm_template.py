@@ -29,7 +29,7 @@ from controller.importing.supplied_values import SuppliedValues, set_options
 from providers.arm_templates.errors import TemplateError
 from providers.arm_templates.evaluation import MAX_COPIES, Scope, evaluate
 from providers.arm_templates.scope import id_below
-from providers.arm_templates.values import UNKNOWN, Unknown, unknown_among
+from providers.arm_templates.values import UNKNOWN, Unknown, unknown_among, unknown_in
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -46,6 +46,7 @@ _OF_THE_TEMPLATE = frozenset(
 """Keys of a resource that say how it is deployed, in lower case."""
 _CHILDREN = ("subnets", "backendAddressPools")
 """The lists whose ids templates read from a network resource."""
+_SETS_OF_A_VM = ("virtualMachineScaleSet", "availabilitySet")
 _MOST_RESOURCES = 10_000
 
 
@@ -176,9 +177,10 @@ class _Template:
     def add_resources(self, condition: Unknown | None) -> None:
         """Add all resources to the result. ``condition`` is that of the module, if it is unknown."""
         for name, declared in mapping(self._document, "parameters").items():
-            is_secure = text(declared, "type").lower().startswith("secure")
+            # A value of --set must count as used, even if no resource needs its parameter.
             value = self._scope.parameters.get(name)
-            self._result.secure += [value] if is_secure else []
+            if text(declared, "type").lower().startswith("secure"):
+                self._result.secure.append(value)
         for symbol, entry in _declarations(self._document):
             for copy in self._copies_of(symbol, entry, self._scope):
                 self._add(copy, condition, None)
@@ -271,7 +273,7 @@ class _Template:
         kind = text(entry, "type")
         if kind.lower() == VMS.lower():
             model = self._value(at(entry, "properties"), scope, self._prefix + "virtualMachines")
-            if not (at(model, "virtualMachineScaleSet") or at(model, "availabilitySet")):
+            if not any(at(model, name) for name in _SETS_OF_A_VM):
                 return
         self._result.skipped.append(Skipped(kind, what, unknown_among([value])))
 
@@ -294,6 +296,9 @@ class _Template:
         resource = {key: self._part(copy, key) for key in keys} | head | {"condition": condition}
         self._ask_for_system(resource, copy.label)
         self._result.resources.append(resource)
+        sets = (at(resource, f"properties.{name}") for name in _SETS_OF_A_VM)
+        if unknown := unknown_in(list(sets)):
+            self._result.skipped.append(Skipped(resource["type"], "the set", unknown))
         for symbol, entry in _declarations(copy.entry):
             for child in self._expanded(symbol, entry, copy.scope):
                 self._add(child, condition, resource)

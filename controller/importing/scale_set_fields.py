@@ -10,6 +10,7 @@ from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import entries, flag, text
 from controller.importing.source import Source
 from controller.importing.vm_template import OF_THE_PROFILE
+from providers.arm_templates.values import Unknown
 from providers.migration import is_availability_set
 
 if TYPE_CHECKING:
@@ -42,12 +43,15 @@ def add_placement(draft: Draft, scale_set: Source, vms: Sequence[VmTemplate]) ->
     listed, place = scale_set.whole("zones"), ("spec", "placement")
     zones = sorted(map(str, listed)) if isinstance(listed, list) else []
     domains = scale_set.number("properties.platformFaultDomainCount") or 1
-    used = Counter(str(next(iter(entries(one.vm, "zones")), "none")) for one in vms)
+    places = (next(iter(entries(one.vm, "zones")), "none") for one in vms)
+    used = Counter("unknown" if isinstance(zone, Unknown) else str(zone) for zone in places)
+    is_outside = bool(used.keys() - set(zones or ["none"]))
     counts = {zone: used[zone] for zone in sorted({*(zones or ["none"]), *used})}
-    if max(counts.values()) - min(counts.values()) > 1 or used.keys() - set(zones or ["none"]):
+    if max(counts.values()) - min(counts.values()) > 1 or is_outside:
         spread = ", ".join(f"{count} in zone {zone}" for zone, count in counts.items())
         words = f"VMs are spread unevenly: {spread.replace('in zone none', 'without a zone')}. None is moved"
-        draft.comments.append((place, words))
+        # New VMs do not get a zone that the scale set lacks.
+        (draft.remarks if is_outside else draft.comments).append((place, words))
     if zones and domains > 1:
         words = (
             f"the scale set also has {domains} fault domains, which a spec with zones cannot say"

@@ -33,9 +33,12 @@ _ABOUT_A_SECRET = re.compile(
 )
 """The ends of keys such as ``secretName``, in lower case."""
 _IN_A_VAULT = re.compile(r"(?i)/subscriptions/\S+|https://[\w-]+\.(?:vault|managedhsm)\.[\w.:/-]+")
-_REFERENCE = re.compile(r"(?i)https?://[\w.:/-]+|true|false|PrivateSettingsRef:\w+")
+_REFERENCE = re.compile(
+    r"(?i)https?://[\w.:/-]+|/(?:etc|home|mnt|opt|run|usr|var)/[\w./-]+|true|false|PrivateSettingsRef:\w+"
+)
 """The last form names a protected setting of the DSC extension."""
 _WORDS = re.compile(r"[A-Za-z][a-z]*(?:[ _.-]?[A-Za-z][a-z]+)*+")
+_WORD_OF_A_KEY = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
 _BASE64 = re.compile(r"[A-Za-z0-9+/]{12,}={0,2}")
 _LONG_WORD = re.compile(r"[A-Za-z0-9+]{24,}|(?<![\w/.])[A-Za-z0-9+/]{43}=")
 _PUBLIC = re.compile(r"(?:ssh-|ecdsa-)[\w@.-]+ AAAA|-----BEGIN (?:CERTIFICATE|PUBLIC KEY)-----")
@@ -67,22 +70,25 @@ def as_secrets(values: Iterable[object]) -> frozenset[str]:
 
 def under_secret_names(value: object) -> Iterator[str]:
     """Yield the texts that are credentials by their own keys."""
-    return (text for keys, text in _named_values(value) if _is_named(keys[-1:], text))
+    found = _named_values(value)
+    return (text for keys, text in found if keys and _names_one(keys[-1], text))
 
 
 def _is_credential(keys: Sequence[str], text: str) -> bool:
-    if _is_named(keys[-1:], text):
-        return True
-    # Such keys, and those above the value, also have ordinary words below them.
-    is_opaque = len(text) >= _SHORTEST and not _WORDS.fullmatch(text) and not _is_reference(text)
-    if not keys or not is_opaque or _is_about_a_secret(keys[-1]):
+    if not keys or _is_reference(text) or _is_about_a_secret(keys[-1]):
         return False
-    return bool(_VENDORS_NAME.search(keys[-1])) or _is_named(keys[:-1], text)
+    # Other keys, and those above the value, also have ordinary words and numbers below them.
+    is_opaque = len(text) >= _SHORTEST and not _WORDS.fullmatch(text)
+    hints = (key for key in keys if is_secret_key(key) and not _is_about_a_secret(key))
+    is_suspect = bool(_VENDORS_NAME.search(keys[-1])) or any(hints)
+    return _names_one(keys[-1], text) or (is_opaque and is_suspect)
 
 
-def _is_named(keys: Sequence[str], text: str) -> bool:
-    names_one = any(is_secret_key(key) and not _is_about_a_secret(key) for key in keys)
-    return names_one and bool(text) and not _is_reference(text)
+def _names_one(key: str, text: str) -> bool:
+    """Whether a key ends with the name of a credential, as ``dbPassword`` and ``api_key`` do, and the text can be one."""
+    before, last = ["", "", *_WORD_OF_A_KEY.findall(key)][-2:]
+    is_named = is_secret_key(last) or (is_secret_key(before + last) and not is_secret_key(before))
+    return is_named and bool(text) and not _is_reference(text) and not _is_about_a_secret(key)
 
 
 def _is_about_a_secret(key: str) -> bool:

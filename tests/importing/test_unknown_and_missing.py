@@ -81,6 +81,15 @@ def test_unknown_value_stops_creations(shell: Shell) -> None:
     assert "properties.priority" in parsed(ran.out)["spec"]["template"]["missing"]
 
 
+def test_vm_of_an_unknown_set_is_named(shell: Shell) -> None:
+    """A VM that may be in the scale set is not left out silently."""
+    template = arm_template()
+    model = module_of(template)["resources"]["vms"]["properties"]
+    model["virtualMachineScaleSet"]["id"] = "[reference('a').id]"
+    ran = from_template(shell, *PLACE, template=template, **SIZED)
+    assert "db.vms.properties.virtualMachineScaleSet.id=VALUE" in ran.err
+
+
 def test_unknown_system_is_named(shell: Shell) -> None:
     """An image of one's own with a password shows no operating system, until an option gives it."""
     template = arm_template()
@@ -109,6 +118,9 @@ def test_set_without_a_mode_is_flexible() -> None:
         ({"secretName": "db-2", "tokenLifetime": 3600, "usePassword": "false", "tokenEndpoint": "https://a.example/oauth2"}, False),
         ({"AdminCreds": {"Password": "PrivateSettingsRef:AdminPassword"}, "partitionKey": "tenant"}, False),
         ({"image": "WindowsServer2022DatacenterAzureEdition", "sha256": "9f86d081884c7d659a2feaa0c55ad015", "ssh_key": KEY}, False),
+        ({"passwordAttempts": 5, "authorizationScheme": "Bearer", "token": "/etc/agent/token"}, False),
+        ({"passwordHash": "$6$a1b2c3"}, True),
+        ({"API_KEY": "letmein"}, True),
         ({"password": "abc"}, True),
         ({"password": 123456}, True),
         ({"secrets": {"db": "Hunter2xyz"}}, True),

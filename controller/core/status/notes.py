@@ -115,6 +115,7 @@ def _guards(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     yield from fleet_deletion.notes(context)
     yield from suspension.notes(context.fleet, context.now)
     yield from _overshoot(context, draft)
+    yield from _incomplete_templates(context, draft)
     if limits.is_meltdown(context.fleet, context.by_phase):
         yield (
             f"{limits.unhealthy_words(context)}; the meltdown guard is overridden in the spec"
@@ -123,6 +124,15 @@ def _guards(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         )
     if context.observed.locks is None:
         yield "the locks could not be read, so no VM is deleted"
+
+
+def _incomplete_templates(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    """Say it before a VM is needed. From then on, the blocked change does."""
+    blocked = {one.detail for one in draft.blocked}
+    for pool in context.fleet.pools:
+        found = creation_stop.incomplete_template(pool)
+        if found and found.detail not in blocked:
+            yield f"pool {pool.name}: {found.detail}" if pool.name else found.detail
 
 
 def _overshoot(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:

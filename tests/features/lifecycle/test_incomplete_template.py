@@ -55,11 +55,12 @@ def test_evicted_vm_keeps_its_disks() -> None:
 
 
 def test_other_work_goes_on() -> None:
-    """The incomplete pool shrinks, and another pool grows."""
+    """The incomplete pool gets a note and shrinks, and another pool grows."""
     fleet = RunningFleet(**pools(a=3, b=1))
     edited = pools(a=2, b=2)
     edited["pools"][0]["template"] = LACKING
     fleet.edit(**edited)
+    assert "pool a: the template lacks customData" in " ".join(fleet.preview().plan.notes)
     fleet.until(lambda: [fleet.serving_by_pool()[name] for name in "ab"] == [2, 2])
 
 
