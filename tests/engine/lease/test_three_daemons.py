@@ -76,6 +76,18 @@ class Service:
         found = self.daemons[-1].get("/api/v1/fleets")
         return [] if "error" in found else found["items"]
 
+    def edit(self, old: str, new: str) -> None:
+        """Edit all specs, and wait for a pass with each."""
+        before = wait_for(self.fleets, 120)[0]["daemon"]["revision"]
+        for spec in list((self.directory / "specs").iterdir()):
+            spec.write_text(spec.read_text().replace(old, new))
+
+        def are_in_force() -> bool:
+            found = [one["daemon"] for one in self.fleets()]
+            return {one["revision"] == before or one["specPending"] for one in found} == {False}
+
+        wait_for(are_in_force, 120)
+
     def kill_holder(self, fleet: str) -> None:
         [holder] = [
             one["daemon"]["holder"] for one in wait_for(self.fleets, 120) if one["name"] == fleet
@@ -140,15 +152,19 @@ def test_same_facts_at_three_daemons(tmp_path: Path, azurite: Azurite) -> None:
         args = ["specs", "--provider", "azure", "--arm-url", running.enter_context(region)]
         args += ["--lease", azurite.container("three"), "--lease-seconds", "15", "--resync", "10"]
         service = Service(tmp_path, args, running)
-        specs = list((tmp_path / "specs").iterdir())
-        for spec in specs:
-            spec.write_text(spec.read_text() + UPDATE)
         for name in ("a", "b", "c"):
             service.start(name)
         wait_for(lambda: len({one["daemon"]["holder"] for one in service.fleets()}) > 1, 120)
         service.compare(FLEETS[0])
-        for spec in specs:
-            spec.write_text(spec.read_text().replace("sku: server", "sku: minimal"))
+        service.edit("  template:\n", f"{UPDATE}  template:\n")
+        wait_for(
+            lambda: (
+                {one["daemon"]["lastPass"]["verdict"] for one in service.fleets()}
+                == {"nothing to do"}
+            ),
+            120,
+        )
+        service.edit("sku: server", "sku: minimal")
         for fleet, successor in ((FLEETS[0], "d"), (FLEETS[1], "e")):
             wait_for(lambda: any(one["status"] != "Ready" for one in service.fleets()), 120)
             service.compare(fleet)
