@@ -105,7 +105,8 @@ clients: $(RUNTIME_STAMP)
 	@tests/harness/clients/az.sh
 	@tests/clients/az.sh --page
 	@if command -v npm >/dev/null; then tests/harness/clients/node.sh && tests/harness/clients/page.sh javascript; else echo "npm is not installed: the JavaScript SDK is skipped"; fi
-	@if command -v terraform >/dev/null; then tests/harness/clients/page.sh hcl; else echo "terraform is not installed: it is skipped"; fi
+	@tests/harness/clients/page.sh hcl
+	@tests/harness/clients/terraform.sh
 
 oav: $(STAMP)
 	@tests/harness/clients/oav.sh
@@ -175,4 +176,4 @@ lock:
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group mutants pyproject.toml -c requirements-dev.lock -o requirements-mutants.lock
 
 clean: ## delete environments and generated files
-	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist
+	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az .venv-terraform $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist

@@ -39,6 +39,45 @@ start_emulator() {
   URL=$(ready_field url) CA=$(ready_field caFile) SUBSCRIPTION=$(ready_field subscription) TENANT=$(ready_field tenant)
 }
 
+# Points Terraform and the SDKs at the emulator, and at nothing else.
+use_emulator() {
+  export AZURE_EMULATOR_URL=$URL ARM_METADATA_HOSTNAME=${URL#https://} {SSL_CERT_FILE,NODE_EXTRA_CA_CERTS}="$CA"
+  export {AZURE,ARM}_SUBSCRIPTION_ID="$SUBSCRIPTION" ARM_TENANT_ID=$TENANT
+  export ARM_CLIENT_ID=22222222-2222-2222-2222-222222222222 ARM_CLIENT_SECRET=any
+  export ARM_USE_{CLI,MSI,OIDC,AKS_WORKLOAD_IDENTITY}=false ARM_PROVIDER_ENHANCED_VALIDATION=false
+  # Nothing listens there, so no request leaves this machine.
+  export HTTPS_PROXY=http://127.0.0.1:19199 HTTP_PROXY=http://127.0.0.1:19199
+}
+
+# Puts terraform on the path, and sets TERRAFORM_PLUGINS to a directory with its azurerm provider.
+#
+# Both come from the conda environment TERRAFORM_ENV, which micromamba creates if it is missing. Without micromamba, an
+# installed terraform downloads the provider, unless TERRAFORM_PLUGINS is set already.
+find_terraform() {
+  local environment=${TERRAFORM_ENV:-$ROOT/.venv-terraform}
+  local packages=(--override-channels -c conda-forge 'terraform>=1.7' 'terraform-provider-azurerm=4')
+  if [ ! -x "$environment/bin/terraform" ] && [ -z "${TERRAFORM_PLUGINS:-}" ] && command -v micromamba >/dev/null; then
+    echo "installing terraform and its azurerm provider into ${environment#"$ROOT"/} ..." >&2
+    micromamba create --quiet --yes --prefix "$environment" "${packages[@]}" >&2
+  fi
+  if [ -x "$environment/bin/terraform" ]; then
+    PATH=$environment/bin:$PATH TERRAFORM_PLUGINS=$environment/plugins
+  elif ! command -v terraform >/dev/null; then
+    echo "terraform is missing. Install micromamba or Terraform 1.7 or newer, or run:" >&2
+    echo "  conda create --prefix $environment ${packages[*]@Q}" >&2
+    exit 1
+  fi
+}
+
+# Initializes the working directory. Terraform reads none of the user's settings, and does not look for updates.
+init_terraform() {
+  unset "${!ARM_@}" "${!TF_@}"
+  touch "$WORK/terraformrc"
+  export CHECKPOINT_DISABLE=1 TF_CLI_CONFIG_FILE=$WORK/terraformrc TF_CLI_ARGS=-no-color TF_INPUT=0
+  cp "$ROOT/tests/harness/clients/terraform/versions.tf" .
+  terraform init ${TERRAFORM_PLUGINS:+-plugin-dir="$TERRAFORM_PLUGINS"} >/dev/null
+}
+
 ready_field() {
   sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$WORK/ready.json"
 }
