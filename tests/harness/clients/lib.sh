@@ -55,7 +55,7 @@ use_emulator() {
 # installed terraform downloads the provider, unless TERRAFORM_PLUGINS is set already.
 find_terraform() {
   local environment=${TERRAFORM_ENV:-$ROOT/.venv-terraform}
-  local packages=(--override-channels -c conda-forge 'terraform>=1.7' 'terraform-provider-azurerm=4')
+  local packages=(--override-channels -c conda-forge terraform terraform-provider-azurerm=4)
   if [ ! -x "$environment/bin/terraform" ] && [ -z "${TERRAFORM_PLUGINS:-}" ] && command -v micromamba >/dev/null; then
     echo "installing terraform and its azurerm provider into ${environment#"$ROOT"/} ..." >&2
     micromamba create --quiet --yes --prefix "$environment" "${packages[@]}" >&2
@@ -64,7 +64,7 @@ find_terraform() {
     PATH=$environment/bin:$PATH TERRAFORM_PLUGINS=$environment/plugins
   elif ! command -v terraform >/dev/null; then
     echo "terraform is missing. Install micromamba or Terraform 1.7 or newer, or run:" >&2
-    echo "  conda create --prefix $environment ${packages[*]@Q}" >&2
+    echo "  conda create --prefix $environment ${packages[*]}" >&2
     exit 1
   fi
 }
