@@ -28,7 +28,8 @@ _OUTSIDE = frozenset(
 )
 """What a resource has beside its ``properties``."""
 _WITH_PROPERTIES = frozenset(
-    "extensions ipConfigurations networkInterfaceConfigurations networkInterfaces publicipaddressconfiguration resources subnets".lower().split()
+    """extensions frontendipconfigurations ipconfigurations loadbalancingrules networkinterfaceconfigurations
+    networkinterfaces outboundrules publicipaddressconfiguration resources subnets""".split()  # noqa: SIM905 -- two lines instead of ten
 )
 """The names below which objects have ``properties`` of their own."""
 _OF_USERS = frozenset({"tags", "settings", "protectedSettings"})

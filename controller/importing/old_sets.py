@@ -110,8 +110,8 @@ def _before_migration(draft: Draft, inventory: Inventory) -> Iterator[str]:
         )
     if inventory.file:
         yield (
-            f"If {quoted(inventory.file)} is deployed again, it must keep the tag {MIGRATE_TO} of the old set. "
-            "Remove the old set from it when you no longer need to go back"
+            f"If Terraform or a template deploys the old set, give it the tag {MIGRATE_TO} there. "
+            "Remove the old set there when you no longer need to go back"
         )
     consent = shlex.quote(f"{MIGRATE_TO}={ref.resource_group}/{ref.name}")
     yield (

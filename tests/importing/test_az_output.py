@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.importing.existing_sets import SUBNET, parsed
+from tests.importing.existing_sets import NETWORK, SUBNET, parsed
 
 if TYPE_CHECKING:
     from tests.cli.command_line import Ran, Shell
@@ -64,6 +64,21 @@ def test_missing_lists_are_named(shell: Shell) -> None:
     ran = from_az(shell, scale_set, vms, saved("az-nic-list"))
     assert parsed(ran.out)["spec"]["template"]["missing"] == ["extensions"]
     assert "az vm list --show-details" in said(ran)
+
+
+@pytest.mark.parametrize(
+    ("front", "outbound"), [("publicIPAddress", "loadBalancer"), ("subnet", None)]
+)
+def test_load_balancer_gives_outbound(shell: Shell, front: str, outbound: str | None) -> None:
+    """A saved load balancer is the way out only if it is public."""
+    balancer = {
+        "id": f"{NETWORK}/loadBalancers/shop",
+        "frontendIPConfigurations": [{"name": "front", front: {"id": "/any"}}],
+        "loadBalancingRules": [{"name": "http", "disableOutboundSnat": False}],
+    }
+    subnet = {"id": SUBNET, "addressPrefix": "10.0.0.0/24"}
+    ran = from_az(shell, saved("az-vmss-show"), subnet, balancer)
+    assert parsed(ran.out)["spec"]["template"]["network"].get("outbound") == outbound
 
 
 def test_older_az(shell: Shell) -> None:
