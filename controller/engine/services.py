@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from controller.core.model.metric_samples import Series
     from controller.core.model.prices import Prices
     from controller.core.model.spot_notices import Notices
+    from controller.engine.audit.history_store import HistoryStore
     from controller.engine.observe.cost import CostKeeper
     from controller.engine.observe.lookups import Lookups
     from controller.engine.observe.waves import WaveReader
@@ -73,6 +74,7 @@ class Services:
     ``suggested_wait`` returns the ``Retry-After`` of the last change that the cloud has accepted, if it sends one.
     Without ``costs``, there are no budgets and no paid sizes.
     Without ``waves``, fleets roll out independently. Without ``image_versions``, each pass reads those that it needs.
+    Only processes with leases in Blob Storage have a ``history`` that they share.
     Without ``lookups``, passes give no early warnings.
     ``new_fallbacks`` describes each fallback that the provider has used, once in a process.
     """
@@ -87,6 +89,7 @@ class Services:
     notices: Callable[[Fleet], Notices | None] | None = None
     image_versions: KnownVersions | None = None
     lookups: Lookups | None = None
+    history: HistoryStore | None = None
     new_fallbacks: Callable[[], tuple[str, ...]] = tuple
 
 

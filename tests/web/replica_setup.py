@@ -12,6 +12,7 @@ from aiohttp import ClientSession, ClientTimeout
 
 from controller.cli.handlers.run import ServedDescriptions
 from controller.engine.actions.daemon_actions import DaemonActions
+from controller.engine.audit.history_store import HistoryStore
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
 from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.observe.document_files import DocumentFiles
@@ -114,7 +115,8 @@ class Cluster:
         one, holder = Replica(name), replace(a_holder(name), pid=len(self.replicas))
         store = SimulatedLeases(self._leases, lambda _: LeaseFault(refused=one.is_cut))
         one.lease = DaemonShardLease(HeldLeases(store, holder, self.host, LeaseTimes()))
-        more["templates"] = DocumentTemplateStore(self.documents, is_shared=not is_old)
+        history = None if is_old else HistoryStore(self.documents)
+        more["services"] = {"templates": DocumentTemplateStore(self.documents), "history": history}
         one.setup = self._stack.enter_context(
             service_setup(
                 self.directory / name, self.provider, 1.0, lease=one.lease, actor=name, **more

@@ -24,7 +24,6 @@ from controller.engine.audit.deletion_lookup import (
     read_shared,
     sighting_in,
 )
-from controller.engine.audit.history_store import history_beside_leases
 from controller.engine.observe.fleet import observe_members
 from controller.formats.views.deletion_facts import deletions_document, deletions_entry
 from providers.errors import ProviderError
@@ -133,7 +132,7 @@ def _read_shared(source: ProviderOptions, fleet: str, name: str) -> Excerpt:
         return NOTHING_SHARED
     try:
         with open_provider(source, read_only=True) as opened:
-            return opened.run(read_shared(history_beside_leases(opened.services), fleet, name))
+            return opened.run(read_shared(opened.services.history, fleet, name))
     except CommandError as error:
         return Excerpt(gaps=(f"the history beside the leases cannot be read: {error.message}",))
 

@@ -16,7 +16,6 @@ from controller.core.acceptance.labels import forms_of
 from controller.core.audit.records import Entry
 from controller.core.audit.shared_records import merged, retained
 from controller.engine.audit import known_store
-from controller.engine.observe.template_stores import DocumentTemplateStore
 from controller.engine.system.host import HOST
 from providers.errors import Rejected
 from providers.leases import TEMPLATES
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.audit.known_vms import KnownFleet
-    from controller.engine.services import Services
     from controller.engine.system.host import Host
     from providers.leases import DocumentStore
 
@@ -100,14 +98,6 @@ class HistoryStore:
         """Lists of leases end at the folder of the templates, so these documents are in it too."""
         digest = hashlib.sha256(f"{self.scope} {fleet}".encode(errors="replace")).hexdigest()
         return f"{TEMPLATES}history/{digest[:32]}.{kind}.json"
-
-
-def history_beside_leases(services: Services, host: Host = HOST) -> HistoryStore | None:
-    """Return the history of the processes that share leases with this one; None if it has no such leases."""
-    templates = services.templates
-    if isinstance(templates, DocumentTemplateStore) and templates.is_shared:
-        return HistoryStore(templates.documents, templates.scope, host)
-    return None
 
 
 def _format_records(key: str, records: Mapping[str, Sequence[Entry]]) -> bytes:

@@ -14,7 +14,6 @@ from controller.core.requeue.schedule import Urgency
 from controller.engine.audit.auditor import Auditor
 from controller.engine.audit.deletion_lookup import DeletionLookup
 from controller.engine.audit.history_sharing import HistorySharing
-from controller.engine.audit.history_store import history_beside_leases
 from controller.engine.audit.retention import space_warning
 from controller.engine.audit.trail import Trail, TrailError, Writer
 from controller.engine.daemon.approvals import Approvals
@@ -146,7 +145,8 @@ class Service:
             host=state.host,
             on_records=lambda: self._log.audit(self._trail),
         )
-        self._history = history_beside_leases(composition.services, state.host)
+        history = composition.services.history
+        self._history = history and replace(history, host=state.host)
         self.deletions = DeletionLookup(settings.audit, state.host, self._history)
         self._approvals = Approvals(settings.tokens, state.path, settings.actor)
         self._health = HealthMonitor(

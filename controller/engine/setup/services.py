@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.engine.audit.history_store import HistoryStore
 from controller.engine.hooks.fenced import fenced_services
 from controller.engine.hooks.hook_runners import ConfiguredHooks, DoneHooks
 from controller.engine.observe.document_files import DocumentFiles
@@ -42,7 +43,8 @@ def with_services(
         documents_beside_leases(lease) if lease.is_leased else DocumentFiles(lease.state_directory)
     )
     templates = DocumentTemplateStore(documents, scope, is_shared=lease.is_leased)
-    services = replace(composition.services, hooks=runner, templates=templates)
+    history = HistoryStore(documents, scope) if lease.is_leased else None
+    services = replace(composition.services, hooks=runner, templates=templates, history=history)
     if settings.read_only:
         services = fenced_services(services, lambda _: "this command only reads", clock)
 

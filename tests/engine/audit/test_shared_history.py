@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import asyncio
 from datetime import timedelta
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
+from controller.cli.options.definitions import DEFAULT_STATE
 from controller.core.audit.records import Entry
 from controller.core.audit.shared_records import MAX_VMS, RETENTION, retained
+from controller.engine.audit.history_store import HistoryStore
+from controller.engine.audit.trail_search import search_trail
+from controller.engine.setup.leases import STORAGE_KEY, LeaseSettings, documents_beside_leases
 from controller.formats.text import time_text
 from providers.middleware import Call
+from tests.cli.command_line import Shell
 from tests.engine.daemon.daemon_setup import RecordingProvider
 from tests.harness.builders import NOW
+from tests.harness.fakes.azurite import KEY, Azurite
 from tests.web.replica_setup import TAKEOVER_SECONDS, run_cluster
 
 if TYPE_CHECKING:
@@ -144,6 +151,34 @@ def test_damaged_history(tmp_path: Path) -> None:
         assert await deletions(await ready(cluster, "ben")) == [("Deleted", "Evenkeel", "ScaleIn")]
 
     run_cluster(tmp_path, story, web=3)
+
+
+@pytest.mark.slow
+def test_explain_without_a_daemon(tmp_path: Path, azurite: Azurite) -> None:
+    """With ``EVENKEEL_LEASE`` and no trail, ``explain`` answers from the blobs, also when the spec is gone."""
+    shell, variables = (
+        Shell(tmp_path),
+        {"EVENKEEL_LEASE": azurite.container("history"), STORAGE_KEY: KEY},
+    )
+    shell.converged(replicas=1)
+    shell.run("reconcile", shell.spec(replicas=0), "--until-converged", "--audit", "trail")
+    entries = search_trail(tmp_path / "trail", ["web-000001"]).entries
+    blobs = documents_beside_leases(
+        LeaseSettings(variables["EVENKEEL_LEASE"], "", environment=variables)
+    )
+    store = HistoryStore(blobs, f"simulated {PurePath(DEFAULT_STATE).name}")
+
+    async def share() -> None:
+        await store.add_records(
+            entries[0].text("scaleSet"), "web", {"web-000001": entries}, entries[0].at
+        )
+        await blobs.close()
+
+    asyncio.run(share())
+    assert shell.run("explain", "web/web-000001").code == 1
+    assert "ScaleIn" in shell.run("explain", "web/web-000001", env=variables).out
+    (tmp_path / "specs" / "web.yaml").unlink()
+    assert "ScaleIn" in shell.run("explain", "web/web-000001", env=variables).out
 
 
 def test_retention() -> None:

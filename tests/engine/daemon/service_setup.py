@@ -246,8 +246,7 @@ def service_setup(
     )
     if runner := settings.pop("hook_runner", None):
         place = replace(place, services=replace(place.services, hooks=runner(clock)))
-    if templates := settings.pop("templates", None):
-        place = replace(place, services=replace(place.services, templates=templates))
+    place = replace(place, services=replace(place.services, **settings.pop("services", {})))
     if make_lease := settings.pop("make_lease", None):
         settings["lease"] = make_lease(host)
     with locked_directory(directory / "state", this_process("run"), replaced) as state:
