@@ -15,6 +15,8 @@ from providers.documents import mapping_in, mappings_in
 
 DIGEST_LENGTH = 4
 _ADDRESSES = "ipConfigurations"
+_PRIMARY = ""
+"""Identifies the primary address. No other one has an empty name."""
 _Document = Mapping[str, Any]
 
 
@@ -36,7 +38,27 @@ def changed(found: _Document, wanted: _Document, earlier: frozenset[str]) -> dic
     """Return the properties of a NIC with the ``wanted`` settings in place of the ``earlier`` ones; None if nothing is to be written."""
     is_edited = frozenset(digests_of(wanted)) != earlier
     merged = _merged(found, wanted, earlier, "")
+    if _text(_subnet(merged)) != _text(_subnet(found)):
+        merged[_ADDRESSES] = [
+            _moved(row, _subnet(merged)) for row in mappings_in(merged, _ADDRESSES)
+        ]
     return merged if is_edited and merged != found else None
+
+
+def _subnet(nic: _Document) -> _Document:
+    primary = _rows(nic, _ADDRESSES).get(_PRIMARY, {})
+    return mapping_in(mapping_in(primary, "properties"), "subnet")
+
+
+def _moved(address: _Document, subnet: _Document) -> _Document:
+    """All IP configurations of a NIC must be in one subnet, also those that a person has added. None can keep its address."""
+    moved = {
+        **mapping_in(address, "properties"),
+        "subnet": subnet,
+        "privateIPAllocationMethod": "Dynamic",
+    }
+    moved.pop("privateIPAddress", None)
+    return {**address, "properties": moved}
 
 
 def _merged(
@@ -53,10 +75,6 @@ def _merged(
             merged[key] = new
         elif key not in wanted and _digest(here, old) in earlier:
             del merged[key]
-    if _text(merged.get("subnet")) != _text(found.get("subnet")):
-        # An address cannot move to another subnet.
-        merged.pop("privateIPAddress", None)
-        merged["privateIPAllocationMethod"] = "Dynamic"
     return merged
 
 
@@ -82,7 +100,7 @@ def _rows(document: _Document, key: str) -> dict[str, _Document]:
     if key != _ADDRESSES:
         return {_text(row): row for row in rows}
     return {
-        "" if mapping_in(row, "properties").get("primary") else _text(row.get("name")): row
+        _PRIMARY if mapping_in(row, "properties").get("primary") else _text(row.get("name")): row
         for row in rows
     }
 

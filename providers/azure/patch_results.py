@@ -15,7 +15,7 @@ import msgspec
 from providers.azure.companion_requests import remember
 from providers.azure.states import in_utc
 from providers.azure.views import PatchError, PatchInstallation, decode, patch_result
-from providers.errors import CallError, ProviderError, Throttled
+from providers.errors import CallError, ProviderError
 
 if TYPE_CHECKING:
     from providers.azure.http.pipeline import Connection
@@ -59,20 +59,21 @@ class PatchResults:
     ) -> Instance:
         key = ref.instance_id(instance.name).lower()
         may_have_ended = key in self._operations and not instance.is_patching
-        if may_have_ended and await self._is_running(connection, ref, key):
+        if may_have_ended and await self._may_be_running(connection, ref, key):
             return replace(instance, is_patching=True)
         own, shown = self._ended.get(key), instance.last_patches
         if own is None or instance.is_patching or (shown and not _is_before(shown, own)):
             return instance
         return replace(instance, last_patches=own)
 
-    async def _is_running(self, connection: Connection, ref: ScaleSetRef, key: str) -> bool:
-        """Read an operation, and keep its result if it has ended."""
+    async def _may_be_running(self, connection: Connection, ref: ScaleSetRef, key: str) -> bool:
+        """Whether an operation is not known to have ended. If it has, its result is kept."""
         try:
             answer = await connection.get(self._operations[key], region=ref.location)
             operation = decode(answer.body, _Operation)
-        except (CallError, Throttled):
-            return False
+        except CallError:
+            # Otherwise the next VM would get the patches although they may have failed here.
+            return True
         except ProviderError:
             # Azure deletes finished operations after some time.
             self._operations.pop(key, None)

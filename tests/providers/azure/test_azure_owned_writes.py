@@ -123,6 +123,16 @@ def test_nic_follows_the_spec() -> None:
     assert address_of(nic)["loadBalancerBackendAddressPools"] == [{"id": POOL}]
 
 
+def test_added_address_moves_with_the_nic() -> None:
+    """An address that a person has added moves to the new subnet too, because Azure refuses a NIC in two subnets."""
+    web, nic = edited_by_a_person()
+    added = {"name": "added", "properties": {"subnet": {"id": SUBNET}}}
+    nic["properties"]["ipConfigurations"].append(added)
+    web.as_person("PUT", NIC, nic)
+    addresses = after_edit(web, with_network(subnet=f"{SUBNET}2"))["properties"]["ipConfigurations"]
+    assert [one["properties"]["subnet"]["id"] for one in addresses] == [f"{SUBNET}2"] * 2
+
+
 def test_nic_that_changes_meanwhile_is_kept() -> None:
     """If a person changes a NIC between the read and the write, the write is refused."""
     web = AzureFleet(identity={}, template=with_network())
@@ -214,17 +224,19 @@ def test_reimage_without_a_template_waits() -> None:
     ],
 )
 def test_patches_that_only_their_operation_reports(ended: dict[str, Any], words: str) -> None:
-    """A failed installation stops the operation also if the instance view does not show it."""
+    """A failed installation stops the operation also if the instance view does not show it, and its result cannot be read at first."""
     web = AzureFleet(replicas=2)
-    emulated = web.cloud.transport.answer
+    emulated, readable_from = web.cloud.transport.answer, web.minute + 6
 
     def answer(sent: SentRequest) -> Reply | Exception:
         if sent.path.endswith("/installPatches"):
             return Reply(202, None, {"Azure-AsyncOperation": "https://localhost/patching"})
-        return Reply(200, ended) if sent.path == "/patching" else emulated(sent)
+        if sent.path != "/patching":
+            return emulated(sent)
+        return Reply(200, ended) if web.minute >= readable_from else Reply(503, None)
 
     web.cloud.transport.answer = answer
     web.edit(operations=[{"id": "kernel", "do": "InstallPatches", "members": "all"}])
-    web.run(10)
+    web.run(12)
     assert (web.names("installPatches"), web.stalled) == ([vm(1)], "PatchesFailed")
     assert words in web.said
