@@ -91,8 +91,8 @@ class Metadata:
         if self._has_preview:
             try:
                 return self._read_events(PREVIEW_VERSION)
-            except RefusedError as error:
-                if error.status in {400, 404}:
+            except ERRORS as error:
+                if isinstance(error, RefusedError) and error.status in {400, 404}:
                     self._has_preview = False
                     say(f"no early notices: api-version {PREVIEW_VERSION} is not offered here")
         return self._read_events(STABLE_VERSION)

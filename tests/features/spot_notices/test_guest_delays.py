@@ -74,7 +74,9 @@ def test_preempt_does_not_wait(path: str, first: str, second: int) -> None:
     assert (stand_in.accepted.is_set(), stand_in.gave_up) == (True, False)
 
 
-@pytest.mark.parametrize(("status", "later"), [(400, None), (404, None), (500, EARLY)])
+@pytest.mark.parametrize(
+    ("status", "later"), [(400, None), (404, None), (500, EARLY), (202, EARLY)]
+)
 def test_preview_hides_no_preempt(status: int, later: str | None) -> None:
     """A Preempt is seen at once whatever the preview answers, which is asked again only if it may exist."""
     service = MetadataService(vm(1), "abc", [(PREEMPT, vm(1))], preview_status=status)
