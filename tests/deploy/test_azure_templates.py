@@ -183,6 +183,13 @@ def test_identity_group_exists(name: str) -> None:
     assert f"az group create --name {group[1]} " in before
 
 
+def test_pull_requests_take_the_subject_prefix() -> None:
+    """The subject has `repo:` once, with the prefix that the manual asks GitHub for, and with OWNER/REPO as in earlier versions."""
+    assert "--jq .sub_claim_prefix" in (ROOT / "docs" / "pull-requests.md").read_text()
+    subject = "subject: 'repo:${replace(pullRequestRepository, 'repo:', '')}:pull_request'"
+    assert subject in template("main.bicep")
+
+
 def test_lease_storage_allows_no_keys() -> None:
     """The storage account for leases allows neither keys nor public access; the role covers one container."""
     text = template("leases.bicep")

@@ -114,7 +114,7 @@ def _wrong_with(text: str, place: Path) -> list[str]:
     if composed.problems:
         return [str(one) for one in composed.problems]
     document = _first(composed)
-    if document.keys() <= {"template", "sizes"}:
+    if document.keys() <= {"template", "sizes", "identity"}:
         fields = json.loads(json.dumps(document).replace("\\u2026", SUBSCRIPTION))
         fields["template"] = template(**fields.get("template", {}))
         return [one.message for one in compile_specs([spec(**fields)]).errors]

@@ -57,7 +57,9 @@ _OFFICIAL = """\
 its query and body were validated, in the api-version that is sent. Enumerations accept only the listed values, and each one that a spec can
 choose is sent. Two requests without parameters are not in these documents; the list marks them.
 The tests fail if the adapter sends a kind that is not in the list, or has a call that `adapter_calls.py` does not reach.
-To validate the requests and write the list, name a checkout of `Azure/azure-rest-api-specs`:
+To validate the requests and write the list, name a checkout of [azure-rest-api-specs](https://github.com/Azure/azure-rest-api-specs).
+The list was made with its state of November 2024. A sparse checkout needs these folders of `specification`: `authorization`,
+`common-types`, `compute`, `monitor`, `network`, `recoveryservices`, `recoveryservicesbackup`, `resourcegraph` and `resources`.
 
 ```sh
 EVENKEEL_ARM_SPECS=CHECKOUT EVENKEEL_UPDATE_GOLDEN=1 .venv/bin/pytest tests/harness/conformance/test_requests.py
