@@ -171,7 +171,7 @@ class PassReport:
             found.add(failure_verdict(self.error))
         if self.incident or self.violations:
             found.add(Verdict.FAILED)
-        if self.blocked:
+        if self.blocked or any(one.is_refused_lock for one in self.outcomes):
             found.add(Verdict.BLOCKED)
         if self.plan is not None and (
             self.plan.steps or self.plan.companions.steps or self.changed

@@ -7,7 +7,14 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.engine.services import NO_SERVICES, Services
-from providers.errors import PRECONDITION_FAILED, Conflict, LeaseLost, NotRecorded, Throttled
+from providers.errors import (
+    PRECONDITION_FAILED,
+    Conflict,
+    Forbidden,
+    LeaseLost,
+    NotRecorded,
+    Throttled,
+)
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Memory, Observed
@@ -78,8 +85,14 @@ class Outcome:
             Verb.TRAFFIC,
             Verb.MIGRATE,
         }
-        # A rule or a vault must not delay the work on VMs.
-        return self.is_reported and not waits and self.verb is not Verb.COMPANION
+        # A rule, a vault or the role for locks must not delay the work on VMs.
+        is_aside = self.verb is Verb.COMPANION or self.is_refused_lock
+        return self.is_reported and not waits and not is_aside
+
+    @property
+    def is_refused_lock(self) -> bool:
+        """Whether the identity may not change a lock. That blocks only this change."""
+        return self.verb is Verb.LOCK and isinstance(self.error, Forbidden)
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -12,6 +13,10 @@ from controller.core import guard
 from controller.core.later_steps import with_later_steps
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, SetLock
+from controller.engine.converge import EndReason, converge
+from controller.engine.execute.outcome import ExecutionContext
+from controller.engine.execute.steps import execute
+from controller.engine.pass_report import Verdict
 from providers.base import LockChange, LockLevel
 from providers.errors import Forbidden
 from providers.managed_locks import managed_lock
@@ -114,6 +119,37 @@ def test_missing_role_stops_only_the_lock() -> None:
     fleet.provider = allowed
     fleet.run(11)
     assert locks_of(fleet) == [(vm(1), NAME)]
+
+
+def test_missing_role_does_not_end_the_command() -> None:
+    """`--until-converged` completes a rollout although the lock is refused again and again while a new VM bakes."""
+    fleet = CompanionFleet(update=quick(bake=30))
+    fleet.edit(NEW, protection=protecting(1))
+    verdicts: set[Verdict] = set()
+    passes = converge(
+        [fleet.fleet],
+        WithoutRole(fleet.provider),
+        fleet.region.clock,
+        timeout_seconds=7200,
+        on_pass=lambda report: verdicts.add(report.verdict),
+        services=fleet.services,
+    )
+    assert (asyncio.run(passes).end, fleet.images[NEW]) == (EndReason.BLOCKED, 2)
+    assert Verdict.FAILED not in verdicts
+
+
+@ARM_FIRST
+def test_two_processes_change_one_lock(connect: Any) -> None:
+    """Two processes that have planned the same change of a lock both succeed."""
+    fleet = CompanionFleet(connect)
+    for block, left in ((protecting(1), [(vm(1), NAME)]), (None, [])):
+        fleet.edit(protection=block)
+        late = fleet.preview()
+        fleet.one_pass()
+        clock = fleet.region.clock
+        work = ExecutionContext(fleet.fleet, late.observed, late.plan, fleet.provider, clock)
+        outcomes = asyncio.run(execute(work, late.memory)).outcomes
+        assert ([one.accepted for one in outcomes], locks_of(fleet)) == ([True], left)
 
 
 def test_remaining_lock_keeps_its_vm() -> None:
