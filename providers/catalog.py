@@ -81,12 +81,16 @@ class NatRule:
 
 @dataclass(frozen=True, slots=True)
 class BalancerFacts:
-    """A load balancer. ``outbound``: its pools reach the internet through it. ``pools``: ids in lower case."""
+    """A load balancer. ``outbound``: its pools reach the internet through it. ``pools``: ids in lower case.
+
+    ``shows_all_rules``: a rule that is not in ``nat_rules`` does not exist. A simulated region may imply it.
+    """
 
     standard: bool
     outbound: bool
     pools: frozenset[str]
     nat_rules: tuple[NatRule, ...] = ()
+    shows_all_rules: bool = False
 
 
 @dataclass(frozen=True, slots=True)

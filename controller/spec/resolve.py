@@ -208,7 +208,7 @@ def _pool(document: FleetDocument, view: PoolView, payloads: Mapping[Path, str])
         has_selected_sizes=view.requirements is not None,
         template=_template(view, payloads),
         subnets=(view.template and view.template.network.subnets) or (),
-        nat_rules=_nat_rules(view),
+        nat_rules=_nat_rules(document, view),
         missing=_missing(view),
         spot=_spot(view),
         size_allocation=values.SizeAllocation(allocation or "Ranked"),
@@ -236,9 +236,12 @@ def _template(view: PoolView, payloads: Mapping[Path, str]) -> values.Template:
     )
 
 
-def _nat_rules(view: PoolView) -> tuple[tuple[str, ...], ...]:
-    nics = (view.template.network, *view.template.nics) if view.template else ()
-    rules = tuple(nic.inbound_nat_rules for nic in nics)
+def _nat_rules(document: FleetDocument, view: PoolView) -> tuple[tuple[str, ...], ...]:
+    """Only the NICs of slots can join rules. Elsewhere the field is ignored with a warning."""
+    identity, template = document.spec.identity, view.template
+    if not (template and identity and "address" in identity.keep):
+        return ()
+    rules = tuple(nic.inbound_nat_rules for nic in (template.network, *template.nics))
     return rules if any(rules) else ()
 
 

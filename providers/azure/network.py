@@ -224,6 +224,7 @@ class _NetworkReader:
             nat_rules=tuple(
                 _nat_rule(one, properties) for one in properties.inbound_nat_rules or ()
             ),
+            shows_all_rules=True,
         )
 
     async def free(self, subnets: Iterable[str]) -> dict[str, int]:

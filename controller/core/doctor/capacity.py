@@ -14,6 +14,7 @@ from controller.core.model.phrases import counted, of_pool
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import network_preflight
 from controller.core.placement.offerings import PoolOfferings
+from controller.core.stateful.nat_rules import missing_rules
 from controller.spec.values import WhenUnsatisfiable
 from providers.base import Priority
 
@@ -55,7 +56,7 @@ class Capacity:
         self._remedies = remedies
 
     def checks(self, shared: QuotaBudget) -> Iterator[Check]:
-        """Yield all checks. The planned VMs are added to ``shared``, the quota that other fleets use too."""
+        """Yield all checks. The missing VMs are added to ``shared``, the quota that other fleets use too."""
         for pool in self._fleet.pools:
             yield self._network(pool)
             yield self._sizes(pool)
@@ -68,6 +69,8 @@ class Capacity:
         full = (one for one in self._blocked if one.reason in _NO_ADDRESS)
         if fault := network_preflight.fault_of(pool, facts) or next(full, None):
             return self._failure(topic, pool, fault)
+        if missing := list(missing_rules(self._fleet, pool, facts)):
+            return topic.failed("; ".join(missing), "create the rules, or correct inboundNatRules")
         if unread := network_preflight.unread_parts(network_preflight.question_of([pool]), facts):
             return topic.unknown(of_pool(pool.name, f"{', '.join(unread)} could not be read"))
         if limit := next(self._network_limits(pool, facts), None):
@@ -115,18 +118,20 @@ class Capacity:
         return topic.ok(f"enough for {counted(self._fleet.count, 'VM')}")
 
     def _shortages(self, observed: Observed, plan: Plan, shared: QuotaBudget) -> Iterator[str]:
+        needs = [self._need(observed, pool, "the spec", pool.count) for pool in self._fleet.pools]
         # A plan that the network blocks does not get as far as the quota.
-        for pool in self._fleet.pools:
-            yield from self._lacking(self._need(observed, pool, "the spec", pool.count))
+        yield from (words for need in needs for words in self._lacking(need))
         yield from (one.detail for one in self._blocked if one.reason is Prevented.QUOTA)
-        offerings = {
-            one.name: PoolOfferings(one, self._catalog, Memory()) for one in self._fleet.pools
-        }
-        for step in plan.creates:
-            facts = offerings[step.pool].counted(step.size)
-            if name := shared.lacking(facts, step.priority):
-                yield f"the quota {name} has no room for its new VMs beside those of the fleets above"
-            shared.take(facts, step.priority)
+        if not all(self._fits_beside_others(need, plan, shared) for need in needs):
+            yield "the quota has no room for its new VMs beside those of the other pools and fleets"
+
+    def _fits_beside_others(self, need: headroom.Need, plan: Plan, shared: QuotaBudget) -> bool:
+        """Take the missing VMs of a pool from ``shared``. The plan may have only some, as with slots or a quorum."""
+        offerings = PoolOfferings(need.pool, self._catalog, Memory())
+        steps = [step for step in plan.creates if step.pool == need.pool.name]
+        planned = ((offerings.counted(step.size), step.priority, 1) for step in steps)
+        others = replace(need, more=need.more - len(steps))
+        return shared.take_all(planned) and not self._lacking(others, shared)
 
     def _later_needs(self) -> Iterator[headroom.Need]:
         """Yield what rollouts, schedules and autoscaling can ask for."""
@@ -143,8 +148,8 @@ class Capacity:
         # With its count, a shortage below it would be left to the blocked creations of a plan.
         return headroom.Need(pool.supposing(0), cause, total, total - present)
 
-    def _lacking(self, need: headroom.Need) -> list[str]:
-        found = headroom.quota_findings(need, self._catalog, self._fleet.placement.zones)
+    def _lacking(self, need: headroom.Need, shared: QuotaBudget | None = None) -> list[str]:
+        found = headroom.quota_findings(need, self._catalog, self._fleet.placement.zones, shared)
         return [one.message for one in found]
 
     @property

@@ -158,9 +158,7 @@ def drained_balancers(used: Usage) -> list[str]:
 
 def nat_balancers(used: Usage) -> list[str]:
     """The load balancers whose NAT rules the NICs of slots join."""
-    identity = used.fleet.identity
-    has_own_nics = identity is not None and identity.keeps_address
-    return used.parents("loadBalancers/inboundNatRules") if has_own_nics else []
+    return used.parents("loadBalancers/inboundNatRules")
 
 
 def backend_health(used: Usage) -> list[str]:

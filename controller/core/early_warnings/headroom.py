@@ -93,8 +93,10 @@ def reservation_group(pool: Pool) -> str:
     return str(mapping_in(reservation, "capacityReservationGroup").get("id") or "")
 
 
-def quota_findings(need: Need, catalog: Catalog | None, zones: Sequence[str]) -> Iterator[Finding]:
-    """Warn if no mix of the pool's sizes and priorities is within the quota."""
+def quota_findings(
+    need: Need, catalog: Catalog | None, zones: Sequence[str], shared: QuotaBudget | None = None
+) -> Iterator[Finding]:
+    """Warn if no mix of the pool's sizes and priorities is within the quota. The VMs that fit are added to ``shared``."""
     pool = need.pool
     if reservation_group(pool):
         return
@@ -108,7 +110,7 @@ def quota_findings(need: Need, catalog: Catalog | None, zones: Sequence[str]) ->
     sizes = [one for one in sizes if not one.unavailable and _is_in(one, zones)]
     if not sizes:
         return
-    left, room, lacking = QuotaBudget(catalog), 0, {}
+    left, room, lacking = shared or QuotaBudget(catalog), 0, {}
     for priority in _priorities(pool):
         for size in sorted(sizes, key=lambda one: one.vcpus):
             while room < need.more and not left.lacking(size, priority):

@@ -14,6 +14,7 @@ from controller.core.lifecycle.extensions import extensions_in
 from controller.core.model.steps import FieldDrift, MemberDrift
 from controller.core.model.tags import created_from
 from controller.core.rollout.versions import image_of, is_floating
+from controller.core.stateful import nat_rules
 from controller.core.stateful.documents import is_of_attachment
 from controller.spec.values import Template
 from providers.documents import NamedDocument, mapping_in, mappings_in
@@ -65,6 +66,7 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
                 found.append(MemberDrift(member.name, member.fingerprint or "", fields))
             continue
         fields = _fields(context.fleet, pool, member, _model(pool, member, compared, matching))
+        fields += nat_rules.find_drift(context.fleet, member, context.observed)
         older = member.fingerprint is not None and not created_from(
             pool.template, member.fingerprint
         )

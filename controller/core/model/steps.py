@@ -43,7 +43,7 @@ class Create:
     ``runner_up`` describes the second-best domain; it is empty if there was no choice. ``retry`` is True if the name
     was reserved in an earlier pass and its VM does not exist yet. ``version`` identifies an earlier template and its sizes, if the VM is not
     created from those of the spec. ``image_version`` is used in place of ``latest``. ``attached`` are the ids of the disks
-    and NICs of its ``slot``. ``subnet`` is that of its primary NIC, if not the template's.
+    and NICs of its ``slot``, and ``nat_rules`` a digest of the rules that these have joined. ``subnet`` is that of its primary NIC, if not the template's.
     ``substitute_for`` is the VM of a failed zone for which it serves. ``is_temporary``: the VM in ``replaces`` is only restarted, and stays.
     """
 
@@ -65,6 +65,7 @@ class Create:
     subnet: str = ""
     substitute_for: str = ""
     is_temporary: bool = False
+    nat_rules: str = ""
 
     @property
     def predecessor(self) -> str | None:

@@ -63,6 +63,7 @@ SLOT = "evenkeel-slot"
 SLOTS = "evenkeel-slots"
 SLOT_DISKS = "evenkeel-slot-disks"
 SLOT_NETWORK = "evenkeel-slot-network"
+NAT_RULES = "evenkeel-nat-rules"
 REPLICAS = "evenkeel-replicas"
 WARM = "evenkeel-warm"
 GONE = "evenkeel-gone"
@@ -135,6 +136,7 @@ def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
         REVISION: fleet.revision,
         POOL: pool.name,
         SLOT: step.slot,
+        NAT_RULES: step.nat_rules,
         REPLACES: (step.replaces or "") if step.reason in REPLACEMENTS else "",
         SUBSTITUTE_FOR: step.substitute_for,
     }

@@ -15,6 +15,7 @@ from controller.core.context.planning_context import count_active
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import nat_ports
 from controller.core.protection.limits import is_observe_only
+from controller.core.stateful.nat_rules import missing_rules
 from providers.base import NetworkQuestion, balancer_of
 from providers.catalog import group_of
 from providers.documents import mapping_in, mappings_in
@@ -55,7 +56,7 @@ class NetworkNeeds:
 
 
 def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion | None:
-    """The parts of the network to read before planning; None if no VM will be created."""
+    """The parts of the network to read before planning; None if no VM will be created, and no slot has NAT rules."""
     if is_observe_only(fleet) or fleet.absent:
         return None
     fleet = with_counts(fleet, observed)
@@ -64,7 +65,10 @@ def question(fleet: Fleet, observed: Observed, now: datetime) -> NetworkQuestion
     growing = [
         pool
         for pool in fleet.pools
-        if may_replace or active[pool.name] < pool.count or _fills_spare_subnets(pool)
+        if may_replace
+        or active[pool.name] < pool.count
+        or _fills_spare_subnets(pool)
+        or pool.nat_rules
     ]
     asked = question_of(growing)
     return asked if asked.subnets or asked.pools else None
@@ -183,9 +187,12 @@ def notes(context: PlanningContext) -> Iterator[str]:
     asked = question(context.fleet, context.observed, context.now) if facts else None
     if facts is None or asked is None:
         return
-    yield from nat_ports.notes(facts)
-    for pool in context.fleet.pools:
-        yield from (f"warning: {words}" for words in unusable_spares(pool, facts))
+    fleet = context.fleet
+    if not any(pool.nat_rules for pool in fleet.pools):
+        yield from nat_ports.notes(facts)
+    for pool in fleet.pools:
+        faults = (*unusable_spares(pool, facts), *missing_rules(fleet, pool, facts))
+        yield from (f"warning: {words}" for words in faults)
     for one in unread_parts(asked, facts):
         yield f"{one} could not be read, so outbound internet access was not checked"
 

@@ -20,6 +20,7 @@ from controller.core.rollout import advance
 from controller.core.rollout.progress import State
 from controller.core.scaling.new_budget import new_budget
 from controller.core.stateful import inventory as inventories
+from controller.core.stateful import nat_rules
 from controller.core.stateful.preparation import Preparation
 from controller.core.stateful.reads import vacant_slots
 from controller.spec.values import WhenUnsatisfiable
@@ -205,6 +206,7 @@ class _Filler:
                     step,
                     slot=one.inventory.slot.key,
                     attached=(*disks, *one.inventory.nics),
+                    nat_rules=nat_rules.digest(context.fleet, one.inventory.slot, context.observed),
                     replaces=None,
                     reason=Reason.SLOT_EMPTY if was_used else Reason.SCALE_OUT,
                 )

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.engine.observe.nat_ports import read_ports
+from controller.spec.used_groups import used_resources
 from providers.errors import Rejected
 from providers.simulated.world import attachments
 from providers.simulated.world.companions import NatRange
@@ -190,15 +191,32 @@ def test_nics_of_slots_join_their_rules() -> None:
 
 @ARM_FIRST
 def test_edit_of_rules_replaces_no_vm(connect: Any) -> None:
-    """A new rule, like one that an earlier version ignored, replaces no VM, and is joined before the next VM of the slot."""
+    """A new rule, like one that an earlier version ignored, replaces no VM, is reported as drift, and is joined before the next VM of the slot."""
     fleet = SlotFleet(connect=connect, replicas=2)
     fleet.edit(template=with_rules("ssh-{slot}"))
     fleet.run(5)
     assert not fleet.sent("create", "delete")
-    fleet.ask(fleet.slots["2"].name)
+    assert [one.fields[0].wanted for one in fleet.plan.drift] == ["ssh-1", "ssh-2"]
+    fleet.ask(*fleet.vms)
     fleet.converge()
-    assert rules_of(fleet)["2"] == ["ssh-2"]
+    assert rules_of(fleet) == {"1": ["ssh-1"], "2": ["ssh-2"]}
+    assert "version 1" not in fleet.said
     fleet.edit(template=with_rules())
+    assert [one.fields[0].wanted for one in fleet.preview().plan.drift] == ["none", "none"]
     fleet.ask(fleet.slots["2"].name)
-    fleet.converge()
+    fleet.until(lambda: len(fleet.plan.drift) == 1 and len(fleet.slots) == 2 and fleet.last.settled)
     assert rules_of(fleet)["2"] == []
+
+
+def test_ignored_rule_uses_no_group() -> None:
+    """Without slots the rules are ignored, so their resource group need not be allowed."""
+    fleet = CompanionFleet(replicas=0, template=with_rules("ssh"))
+    assert f"{BALANCER}/inboundNatRules/ssh" not in used_resources(fleet.fleet)
+
+
+def test_rule_for_a_pool_is_no_drift() -> None:
+    """A rule for a backend pool, which version 0.2.0 asked for in this field, leaves a running fleet as it is."""
+    fleet = SlotFleet(replicas=1)
+    fleet.scenario(nat_rules=(NatRange("all", POOL, 50000, 50009),))
+    fleet.edit(template=with_rules("all"))
+    assert fleet.one_pass().converged

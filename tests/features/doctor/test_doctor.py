@@ -14,8 +14,10 @@ import pytest
 
 from controller.core.doctor.permissions import NEEDS
 from controller.core.doctor.usage import Usage
-from controller.engine.doctor.examination import examine
+from controller.engine.doctor.examination import examine, read_lease_container
+from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
 from controller.engine.setup.compose import Composition
+from controller.engine.setup.leases import LeaseSettings
 from controller.spec.used_groups import used_resources
 from providers.azure.http.pipeline import ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Rates
@@ -23,15 +25,20 @@ from providers.azure.provider import AzureProvider
 from providers.simulated.world.scenario import ImageChange, NotOffered
 from tests.cli.commands.test_azure_commands import serving
 from tests.features.companions.companion_fleet import BACKUP, RULE, CompanionFleet
+from tests.features.companions.test_nat_ports import with_rules
+from tests.harness.fakes import azurite
 from tests.harness.fakes.arm_server import ConstantToken
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator
 from tests.harness.fakes.fake_arm import ARM, FakeClock, FakeTransport, Reply, SentRequest
 from tests.harness.running_fleet import NETWORK, NEW, quick, vm
+from tests.harness.slot_fleet import with_disks
 from tests.harness.source_files import ROOT
 from tests.providers.azure.test_azure_companions import NAMED_OTHERWISE
 from tests.providers.azure.test_azure_role import action_of
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from controller.core.doctor.checks import Check
     from controller.spec.values import Fleet
     from providers.simulated.region import SimulatedRegion
@@ -56,12 +63,15 @@ def allowing(*roles: str, without: tuple[str, ...] = ()) -> Reply:
 
 
 class Account:
-    """A fleet without VMs behind the emulator. ``answers`` replace those for paths with these endings."""
+    """A fleet behind the emulator, by default without VMs. ``answers`` replace those for paths with these endings."""
 
-    def __init__(self, **spec: Any) -> None:
+    def __init__(self, *, is_running: bool = False, **spec: Any) -> None:
         self.answers: dict[str, Reply] = {}
+        self.metrics: dict[str, MetricDefinition] = {}
         self.running = CompanionFleet(self._connect, replicas=0)
         self.running.edit(**{"replicas": 3, **spec})
+        if is_running:
+            self.running.converge()
         for group in ("web-rg", "ops"):
             path = self.running.fleet.ref.resource_group_id.replace("web-rg", group)
             query, token = {"api-version": "2022-09-01"}, {"authorization": "Bearer az"}
@@ -87,7 +97,7 @@ class Account:
             transports=lambda _: transport,
         )
         fleets, composition = [self.running.fleet, *others], Composition(provider, clock)
-        found = asyncio.run(examine(fleets, composition, {}, {}, is_emulator=False))
+        found = asyncio.run(examine(fleets, composition, self.metrics, {}, is_emulator=False))
         assert {one.method for one in transport.sent} == {"GET"}
         assert all(one.remedy for one in found if one.result not in {"ok", "skipped"})
         return found
@@ -214,13 +224,58 @@ def test_faults_do_not_hide_each_other() -> None:
     assert list(account.problems()) == ["failed network", "failed quota"]
 
 
-def test_fleets_share_the_quota() -> None:
-    """Two fleets that each fit into the quota fail if they do not fit together."""
-    account = Account()
+@pytest.mark.parametrize("spec", [{}, {"identity": {}, "template": with_disks()}])
+def test_fleets_share_the_quota(spec: dict[str, Any]) -> None:
+    """Two fleets that each fit into the quota fail if they do not fit together, also if their first pass creates no VM."""
+    account = Account(**spec)
     account.running.scenario(default_quota=8)
     web = account.running.fleet
     other = replace(web, name="api", ref=replace(web.ref, name="api"))
     assert "api: the quota" in account.problems(other)["failed quota"]
+    account.running.scenario(default_quota=12)
+    assert account.problems(other) == {}
+
+
+def test_missing_nat_rule() -> None:
+    """A slot whose NAT rule does not exist fails the check, and plans warn of it while the slot still has its VM."""
+    account = Account(is_running=True, identity={}, template=with_rules("ssh-{slot}"), replicas=2)
+    assert account.problems() == {}
+    account.running.edit(template=with_rules("shh-{slot}"))
+    words = "inbound NAT rule shh-2 does not exist, so slot 2 can get no new VM"
+    assert words in account.problems()["failed network"]
+    assert f"warning: {words}" in account.running.preview().plan.notes
+
+
+def test_metric_of_azure_monitor() -> None:
+    """A metric of Azure Monitor passes with a current value, and fails if Azure refuses it."""
+    account = Account(is_running=True)
+    metrics = [{"name": "load", "targetPerMember": 5}]
+    account.running.edit(
+        replicas=None, autoscale={"minReplicas": 3, "maxReplicas": 4, "metrics": metrics}
+    )
+    account.metrics["load"] = MetricDefinition(
+        SourceKind.AZURE_MONITOR, location="{set}", query="Percentage CPU"
+    )
+    minute = account.running.region.clock.now.replace(second=0, microsecond=0) - timedelta(
+        minutes=2
+    )
+    series = {"data": [{"timeStamp": minute.isoformat(), "average": 7}]}
+    account.answers["/metrics"] = Reply(200, {"value": [{"timeseries": [series]}]})
+    assert "its value is 7" in {one.message for one in account.examine()}
+    account.answers["/metrics"] = refusal(403, "AuthorizationFailed")
+    assert "load of web" in account.problems()["failed metric"]
+
+
+@pytest.mark.slow
+def test_lease_container(tmp_path: Path) -> None:
+    """A container that Azurite lists passes, and one that does not exist fails."""
+    with azurite.running_azurite(tmp_path) as storage:
+        container, key = storage.container("leases"), {"AZURE_STORAGE_KEY": azurite.KEY}
+        settings = (
+            LeaseSettings(one, "doctor", environment=key) for one in (container, f"{container}2")
+        )
+        found = [asyncio.run(read_lease_container(one)).result for one in settings]
+    assert found == ["ok", "failed"]
 
 
 def test_wrong_clock() -> None:
