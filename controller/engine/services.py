@@ -30,7 +30,7 @@ class HookRunner(Protocol):
     """Calls hooks."""
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
-        """Make the calls in parallel, and return the answers within a minute; a postponed call has none. Raises nothing."""
+        """Make the calls in parallel, and return the answers. Any but an ``Admit`` call may be postponed, and has none. Raises nothing."""
         ...
 
 

@@ -54,7 +54,7 @@ class ConfiguredHooks:
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls in parallel, and return their answers in the same order.
 
-        Commands that find no place in time have no answer, and come first in the next pass.
+        Commands that find no place in time have no answer, and come first in the next pass. Voters are always asked.
         """
         turns = {one: turn for turn, one in enumerate(self._postponed.pop(fleet.ref.id, ()))}
         ordered = sorted(calls, key=lambda one: turns.get(_identity(one), len(turns)))
@@ -69,8 +69,10 @@ class ConfiguredHooks:
         hook = self.definitions.get(call.hook)
         if hook is None:
             return HookAnswer(call, HookResult.UNDEFINED, self.clock.now, not_defined(call.hook))
+        # A recorded voter without an answer still counts, so another one could be taken from a group that has lost it.
+        wait_seconds = None if call.phase is HookPhase.ADMIT else self.wait_seconds
         with suppress(TimeoutError):
-            async with asyncio.timeout(self.wait_seconds) as waiting, place_for(hook.command):
+            async with asyncio.timeout(wait_seconds) as waiting, place_for(hook.command):
                 waiting.reschedule(None)
                 return await self._answer(fleet, call, hook)
         return None

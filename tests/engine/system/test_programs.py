@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.model.hooks import HookResult
+from controller.core.model.hooks import HookPhase, HookResult
 from controller.engine.system.clock import WallClock
 from controller.engine.system.programs import MAX_OF_ONE_COMMAND, MAX_PROGRAMS, place_for
 from tests.engine.hooks.test_hook_runners import DRAIN, FLEET, runner, script
@@ -78,13 +78,29 @@ def test_metric_waits_for_a_place(tmp_path: Path) -> None:
 
 def test_postponed_calls_come_first() -> None:
     """Calls that find no place in time have no answer, and the next pass makes them."""
-    hooks = replace(runner(script("sleep 0.2")), wait_seconds=0.1)
+    hooks = replace(runner(script("sleep 0.2")), wait_seconds=0)
 
     async def story() -> list[set[str]]:
         return [{one.call.id for one in await hooks.call(FLEET, CALLS)} for _ in range(2)]
 
     first, second = asyncio.run(story())
     assert (len(first), len(first | second)) == (MAX_OF_ONE_COMMAND, len(CALLS))
+
+
+def test_voters_are_never_postponed() -> None:
+    """Each voter is asked however long the pool is full, because one without an answer would still count for the majority."""
+    hooks = replace(runner(script("true")), wait_seconds=0)
+
+    async def story() -> list[HookPhase]:
+        async with AsyncExitStack() as others:
+            for number in range(MAX_PROGRAMS):
+                await others.enter_async_context(place_for((f"metric {number}",)))
+            calls = [DRAIN, replace(DRAIN, phase=HookPhase.ADMIT)]
+            calling = asyncio.create_task(hooks.call(FLEET, calls))
+            await asyncio.wait([calling], timeout=0.1)
+        return [one.call.phase for one in await calling]
+
+    assert asyncio.run(story()) == [HookPhase.ADMIT]
 
 
 AS_PROCESS_1 = """
