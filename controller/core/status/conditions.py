@@ -57,6 +57,9 @@ _VM_REASONS = frozenset({*_ATTENTION_REASONS.values(), "InstancesFailed"})
 NOT_OBSERVED_HERE = "NotLookedAt"
 """The reason of a pass that was skipped, for example because another process has the lease."""
 
+CHANGES_STOPPED = "ChangesStopped"
+"""The reason while this process makes no changes to any fleet."""
+
 
 @dataclass(frozen=True, slots=True)
 class StopCause:
@@ -231,8 +234,8 @@ def _kept(facts: PassFacts, before: Mapping[str, Condition]) -> Mapping[str, Con
         return {}
     if stalled is None or stalled.status is not ConditionStatus.TRUE:
         return {}
-    was_frozen = stalled.reason == before["Frozen"].reason
-    return {} if was_frozen else {"Stalled": stalled}
+    needs_no_observation = stalled.reason in {before["Frozen"].reason, CHANGES_STOPPED}
+    return {} if needs_no_observation else {"Stalled": stalled}
 
 
 def _warnings_kept(facts: PassFacts, before: Mapping[str, Condition]) -> Mapping[str, Condition]:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from controller.core.status.conditions import StopCause
+from controller.core.status.conditions import CHANGES_STOPPED, StopCause
 
 DRY_RUN = StopCause(
     "DryRun", "no changes are made, because the daemon runs with --dry-run", lasting=False
 )
-CHANGES_STOPPED = "ChangesStopped"
 
 
 def find_inability(*, dry_run: bool, problem: str | None, unreachable: str) -> StopCause | None:

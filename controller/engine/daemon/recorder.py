@@ -125,6 +125,8 @@ class EventRecorder:
         return conditions, events
 
     def _record(self, state: FleetState, facts: PassFacts, events: Iterable[Event]) -> None:
+        # ``set_inability`` may have changed the conditions since the pass began.
+        state = self._store.fleet(state.key) or state
         history = conditions_after(state.condition_history, facts, self._clock.now)
         self._set_conditions(state, history, events)
 

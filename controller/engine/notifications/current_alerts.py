@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.status.alerts import Alert, FleetAlerts, Kind, find_alerts
-from controller.core.status.inability import CHANGES_STOPPED
+from controller.core.status.conditions import CHANGES_STOPPED
 from controller.core.status.outcomes import LASTING, LastPass, find_outcomes, not_held, overdue
 
 if TYPE_CHECKING:

@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.conditions import scaling_conditions
 from controller.core.model.conditions import ConditionStatus
-from controller.core.status.conditions import PassFacts, conditions_after
-from controller.core.status.inability import CHANGES_STOPPED
+from controller.core.status.conditions import CHANGES_STOPPED, PassFacts, conditions_after
 from controller.formats.text import time_text
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.instance_facts import InstanceTotals, instances_of, totals_of
