@@ -103,7 +103,7 @@ class Replicas:
             return None
         other = lease.other_holder(state.key)
         if other is None and state.accepted_spec.fleet is None:
-            # Without a valid spec, its errors are all that can be known, also before a daemon has the lease.
+            # Without a valid spec, its errors are all that can be known, and each daemon knows them.
             return None
         if other is None:
             raise NoAnswerError(lease.pass_refusal(state.key) or "no process holds the lease")

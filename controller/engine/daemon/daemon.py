@@ -19,6 +19,7 @@ from controller.engine.daemon.ability import update_inability
 from controller.engine.daemon.work_queue import Batch, WorkQueue
 from controller.engine.daemon.worker import PASS_SECONDS, end_records, reconcile_fleet
 from controller.engine.lease.fleet_lease import may_observe
+from controller.engine.lease.shards import reporter_key
 from controller.engine.system.clock import sleep_unless
 
 if TYPE_CHECKING:
@@ -157,10 +158,9 @@ class Daemon:
     def _claim_fleets(self) -> None:
         """Claim all fleets, but leave those that this process cannot act on to any daemon that can."""
         self._unable = {key for key in self._specs if update_inability(self._deps, key)}
-        reported = {
-            key for key, one in self._specs.items() if one.fleet is None or one.is_only_reported
-        }
-        self._deps.fleet_lease.set_fleets(self._specs.keys(), self._unable | reported)
+        claimed = [key if one.fleet else reporter_key(key) for key, one in self._specs.items()]
+        reported = {key for key, one in self._specs.items() if one.is_only_reported}
+        self._deps.fleet_lease.set_fleets(claimed, self._unable | reported)
 
     def _queue_edits(self, keys: Collection[str]) -> None:
         batch, until = Batch(len(keys)), self._deps.monotonic_clock.elapsed + EDIT_SECONDS
@@ -378,7 +378,9 @@ class Daemon:
         is_observed = self._deps.budgets.is_held(key)
         if lease.expects(key):
             return not is_observed
-        if state is None or (is_observed and not state.has_lease):
+        if state is None or state.accepted_spec.fleet is None:
+            return True
+        if is_observed and not state.has_lease:
             return True
         has_returned = state.has_lease and state.tenure not in {0, lease.tenure(key)}
         return has_returned or state.lease_holder != lease.holder_of(key)

@@ -32,6 +32,7 @@ from controller.engine.execute.manager_record import LastPass, after_pass, remov
 from controller.engine.execute.outcome import Verb
 from controller.engine.hooks.fenced import fenced_services
 from controller.engine.hooks.waiting import with_waiting
+from controller.engine.lease.shards import reporter_key
 from controller.engine.middleware.lease_fence import with_lease
 from controller.engine.middleware.request_gate import gated_provider
 from controller.engine.middleware.retry_after import RetryAfterMiddleware
@@ -139,8 +140,9 @@ async def reconcile_fleet(
     if state is None:
         return None
     if state.accepted_spec.fleet is None:
-        # The lease only decides which of several daemons reports the fleet.
-        holder, tenure = deps.fleet_lease.holder_of(entry.key), deps.fleet_lease.tenure(entry.key)
+        # A process that has a spec and the lease reports the fleet; otherwise one of the daemons without a spec does.
+        key = entry.key if deps.fleet_lease.holder_of(entry.key) else reporter_key(entry.key)
+        holder, tenure = deps.fleet_lease.holder_of(key), deps.fleet_lease.tenure(key)
         deps.store.update_fleet(entry.key, lease_holder=holder, has_lease=tenure > 0, tenure=tenure)
         return _skip_pass(deps, state, "its spec is not known")
     # The revision is written to the audit trail and to the tags of new VMs.

@@ -15,11 +15,18 @@ SHARDS = 16
 Each lease costs one renewal every fifteen seconds, about two dollars a month for all of them.
 """
 
+_REPORTER = "reporter of "
+
+
+def reporter_key(key: str) -> str:
+    """Return what daemons claim for a fleet without a valid spec. That chooses one to report it, and blocks no process that has a spec."""
+    return f"{_REPORTER}{key}"
+
 
 @lru_cache(maxsize=4096)
 def shard_of(key: str) -> int:
-    """Return the shard of a fleet."""
-    return int.from_bytes(_hash(f"fleet {key}")[:8], "big") % SHARDS
+    """Return the shard of a fleet, which is also that of its ``reporter_key``."""
+    return int.from_bytes(_hash(f"fleet {key.removeprefix(_REPORTER)}")[:8], "big") % SHARDS
 
 
 def shard_name(shard: int) -> str:

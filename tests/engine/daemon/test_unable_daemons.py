@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from itertools import groupby
 from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
 from controller.engine.lease.sharded_lease import DaemonShardLease
 from controller.engine.system.clock import LoopClock
@@ -15,22 +18,25 @@ from controller.web.api import fleet_item
 from controller.web.fleet_health import health_of
 from providers.errors import Transient
 from providers.leases import Holder
-from providers.simulated.leases import LeaseTable, SimulatedLeases
+from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
 from tests.engine.daemon.daemon_setup import (
     DaemonSetup,
     IdleSource,
     RecordingProvider,
+    accepted_spec,
     accepted_specs,
     fleet_named,
     run_daemon,
 )
 from tests.engine.reconcile_setup import a_provider
 from tests.harness.crash import live_members
+from tests.harness.thorough import THOROUGH, one_in
 from tests.harness.virtual_time import run_in_time_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from controller.core.model.conditions import Condition
     from providers.middleware import Call
 
 pytestmark = pytest.mark.slow
@@ -56,15 +62,16 @@ class Replicas:
 
     def __init__(self) -> None:
         self.provider = a_provider()
+        self.table, self.lease_fault = LeaseTable(self.provider.region.clock), LeaseFault()
         self.all: list[DaemonSetup] = []
 
     def run(self, ids: str, script: Callable[[], Awaitable[None]]) -> None:
         async def story() -> None:
             clock, running = LoopClock(self.provider.region.clock.start), []
-            table = LeaseTable(self.provider.region.clock)
             for name in ids:
                 holder = Holder(name, name, 1, "run", "")
-                leases = HeldLeases(SimulatedLeases(table), holder, clock, LeaseTimes())
+                store = SimulatedLeases(self.table, lambda _: self.lease_fault)
+                leases = HeldLeases(store, holder, clock, LeaseTimes())
                 setup = DaemonSetup(
                     self.provider, fleet_lease=DaemonShardLease(leases), around=Network
                 )
@@ -131,7 +138,7 @@ def test_fleet_leaves_a_cut_network(ids: str) -> None:
     replicas.run(ids, script)
 
 
-@pytest.mark.parametrize("ids", ["abc", "cba"])
+@pytest.mark.parametrize("ids", one_in(2, ["abc", "cba"]))
 def test_outage_moves_a_fleet_once_to_each(ids: str) -> None:
     """While no daemon reaches Azure, none gets the fleet a second time, and afterwards it is reconciled."""
     replicas = Replicas()
@@ -139,7 +146,7 @@ def test_outage_moves_a_fleet_once_to_each(ids: str) -> None:
     async def script() -> None:
         for setup in replicas.all:
             setup.provider.is_cut = True
-        holders = await replicas.holders(1800)
+        holders = await replicas.holders(1800 if THOROUGH else 600)
         assert len(holders) == len(set(holders))
         for setup in replicas.all:
             setup.provider.is_cut = False
@@ -178,3 +185,61 @@ def test_dry_run_is_not_reconciling() -> None:
     setup, _ = run_daemon(script, dry_run=True)
     (found,) = (one for one in setup.state("web").conditions if one.type == "Reconciling")
     assert (found.status, found.reason) == ("False", "DryRun")
+
+
+class SlowNetwork(Network):
+    """Each read takes ten seconds."""
+
+    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        await self.clock.sleep(10)
+        return await super().on_read(call, call_next)
+
+
+def test_disk_fills_during_a_pass() -> None:
+    """A fleet that becomes stalled during a pass keeps that time when the pass ends."""
+
+    async def script(setup: DaemonSetup) -> None:
+        setup.daemon.accept(accepted_specs(fleet_named("web", 0)))
+        await setup.until(lambda: setup.converged("web") and setup.state("web").working)
+        setup.problem, passes = FULL, setup.state("web").passes
+        await setup.until(lambda: stalled(setup).status == "True")
+        first = stalled(setup)
+        await setup.until(lambda: setup.state("web").passes > passes)
+        assert stalled(setup) == first
+
+    run_daemon(script, around=SlowNetwork)
+
+
+def test_disk_is_freed_during_an_outage() -> None:
+    """A fleet that cannot be observed is no longer stalled by a disk that has room again."""
+
+    async def script(setup: DaemonSetup) -> None:
+        setup.problem, setup.provider.is_cut = FULL, True
+        setup.daemon.accept(accepted_specs(fleet_named("web", 0)))
+        await setup.clock.sleep(10)
+        setup.problem = None
+        await setup.clock.sleep(120)
+        assert stalled(setup).status == "False"
+
+    run_daemon(script, around=Network)
+
+
+def stalled(setup: DaemonSetup) -> Condition:
+    return setup.state("web").condition_history.condition("Stalled")
+
+
+def test_invalid_spec_blocks_no_command() -> None:
+    """A command can reconcile a fleet whose spec has never been valid in the daemon that reports it."""
+    replicas = Replicas()
+    broken = accepted_spec(fleet_named("db"), Freeze(FreezeReason.SPEC_BROKEN, "invalid"))
+
+    async def script() -> None:
+        (daemon,) = replicas.all
+        daemon.daemon.accept(accepted_specs(replace(broken, fleet=None)))
+        await daemon.clock.sleep(10)
+        assert daemon.state("db").has_lease
+        holder = Holder("command", "laptop", 1, "reconcile", "")
+        leases = HeldLeases(SimulatedLeases(replicas.table), holder, daemon.clock, LeaseTimes())
+        assert await CommandShardLease(leases).claim([broken.key]) is None
+
+    replicas.run("a", script)
