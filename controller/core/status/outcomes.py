@@ -38,7 +38,7 @@ _UNWANTED = {
 """Conditions that usually pass by themselves, and need a person if they do not."""
 
 Starts = dict[tuple[Kind, str], "datetime | None"]
-"""Since when each alert of a fleet has applied, by kind and cause. None: another one explains it."""
+"""Since when each alert of a fleet has applied, by kind and cause. None: another one that is due explains it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,16 +60,16 @@ def overdue(due_at: datetime, now: datetime) -> Iterator[Alert]:
     """Yield the alert of a fleet whose pass is much too late."""
     if now - due_at > LASTING:
         words = f"its pass was due at {due_at:%Y-%m-%d %H:%M:%S} UTC, and has not ended"
-        yield Alert(Kind.NOT_OBSERVED, due_at.isoformat(), words, LASTING)
+        yield Alert(Kind.NOT_OBSERVED, Kind.NOT_OBSERVED, words, LASTING)
 
 
 def find_outcomes(last: LastPass) -> Iterator[Alert]:
-    """Yield the outcomes of a pass. Several can be of one kind."""
+    """Yield the outcomes of a pass. Their cause is their kind, so that one whose reason changes is still the same."""
     conditions = {one.type: one for one in last.conditions}
     if last.plan is None and last.failure:
         yield Alert(Kind.NOT_OBSERVED, Kind.NOT_OBSERVED, last.failure, LASTING)
-    for cause, words in _needs(last, conditions):
-        yield Alert(Kind.NEEDS_ATTENTION, cause, f"{cause}: {words}", LASTING)
+    for reason, words in _needs(last, conditions):
+        yield Alert(Kind.NEEDS_ATTENTION, Kind.NEEDS_ATTENTION, f"{reason}: {words}", LASTING)
     rollouts = last.plan.rollouts if last.plan else ()
     if last.plan and any(one.state == "Paused" and not one.cause for one in rollouts):
         words = f"RolloutPaused: {rollout_notes.describe_all(last.plan)}"
@@ -117,9 +117,14 @@ def find_lasting(fleet: FleetAlerts, before: Starts, now: datetime) -> tuple[Fle
         name = alert.kind, alert.cause
         known = alert.since or before.get(name, now)
         start = min(known or now, now)
-        others = [at for kind, at in explaining.items() if kind is not alert.kind]
-        if alert.kind in _OUTCOMES and any(known is None or start < at + QUIET for at in others):
-            starts[name] = None
+        explained_by = {
+            kind
+            for kind, at in explaining.items()
+            if kind is not alert.kind and (known is None or start < at + QUIET)
+        }
+        if alert.kind in _OUTCOMES and explained_by:
+            # An alert that ends before it is sent has told no one, so the time of the outcome runs on.
+            starts[name] = None if explained_by & due.keys() else known
             continue
         starts[name] = start
         if alert.kind in _ORDER and alert.wait <= SHORT_FOR:

@@ -284,6 +284,8 @@ class DaemonShardLease(ShardLease):
             self._presence.read(records, self.claims, (key for key in wanted if not self.has(key)))
             self._has_worked |= not self.problem or bool(self.claims.fleets)
         except ProviderError as error:
+            # A shared lease names the process that joined it last, which must not pass for the holder of lost fleets.
+            self._records = {}
             self._on_problem(f"the holders of leases cannot be read: {error.message}")
             return
         finally:

@@ -21,7 +21,14 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.status.alerts import Alert, FleetAlerts, Kind
 from controller.core.status.conditions import StopCause
 from controller.core.status.notifications import Sent
-from controller.core.status.outcomes import Starts, find_lasting
+from controller.core.status.outcomes import (
+    LASTING,
+    SHORT_FOR,
+    LastPass,
+    Starts,
+    find_lasting,
+    find_outcomes,
+)
 from controller.engine.daemon.recorder import EventRecorder
 from controller.engine.daemon.state_store import StateStore
 from controller.engine.lease.held_leases import HeldLeases, LeaseTimes
@@ -168,6 +175,51 @@ def test_one_replica_reports() -> None:
     replicas.run("abc", script)
 
 
+@pytest.mark.parametrize("ids", ["ab", "ba"])
+def test_store_fails_after_a_takeover(ids: str) -> None:
+    """The replica that has got a fleet from one that has stopped reports it when the lease store fails."""
+    replicas = Replicas()
+
+    async def script() -> None:
+        first = (await replicas.holders(150))[-1]
+        replicas.all[first].stop.set()
+        await replicas.holders(30)
+        replicas.lease_fault = LeaseFault(refused=True)
+        await replicas.holders(150)
+        left = replicas.all[1 - first]
+        found = alerts_of(left.state("web"), left.store.view(), left.clock.now)
+        assert [one.kind for one in found.alerts] == [Kind.NOT_HELD]
+
+    replicas.run(ids, script)
+
+
+def test_passing_trouble_hides_no_shortage() -> None:
+    """VMs that stay missing are sent, although an alert that would explain them comes and goes without being sent."""
+    missing = Alert(Kind.INSTANCES_MISSING, "", "", SHORT_FOR)
+    throttled, starts = Alert(Kind.NEEDS_ATTENTION, "", "", LASTING), Starts()
+    sent = set()
+    for minute in range(60):
+        alerts = (missing, throttled) if minute % 20 == 5 else (missing,)
+        now = NOW + timedelta(minutes=minute)
+        due, starts = find_lasting(FleetAlerts("web", alerts=alerts), starts, now)
+        sent |= {one.kind for one in due.alerts}
+    assert sent == {Kind.INSTANCES_MISSING}
+
+
+def test_need_lasts_while_its_reason_changes() -> None:
+    """A fleet that needs a person all the time, for reasons that alternate, gives one notification."""
+    conditions = {one.type: one for one in Shown().store.view().fleets[0].conditions}
+    starts, causes = Starts(), set()
+    for minute in range(0, 60, 5):
+        reason = "InstancesFailed" if minute % 10 else "InstancesUnhealthy"
+        conditions["NeedsAttention"] = Condition("NeedsAttention", ConditionStatus.TRUE, reason, "")
+        alerts = tuple(find_outcomes(LastPass(tuple(conditions.values()), None)))
+        now = NOW + timedelta(minutes=minute)
+        due, starts = find_lasting(FleetAlerts("web", alerts=alerts), starts, now)
+        causes |= {one.cause for one in due.alerts}
+    assert len(causes) == 1
+
+
 @pytest.mark.parametrize(("minute", "is_sent"), [(5, False), (60, True)])
 def test_later_trouble_is_news(minute: int, *, is_sent: bool) -> None:
     """An outcome that begins with a stall is left out, and one that begins an hour later is sent."""
@@ -306,7 +358,7 @@ PROMETHEUS: dict[str, tuple[Callable[[Shown], None], Kind]] = {
 
 
 def shipped_alerts() -> list[str]:
-    """All except the one for a daemon that does not run, and so can send nothing."""
+    """All except ``EvenkeelDown``. It fires only when no replica is left, and while one is, that takes over the fleets."""
     names = re.findall(r"- alert: (\w+)", (ROOT / "deploy/prometheus/alerts.yaml").read_text())
     names.remove("EvenkeelDown")
     return names
