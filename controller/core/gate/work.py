@@ -82,7 +82,10 @@ def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]
         if progress and steps.present_step(context.fleet, progress) is not None:
             outdated = frozenset(vm.name for vm in members.outdated(context, pool, progress))
             outdated = outdated.difference(steps.skipped(context, pool, progress))
-            yield pool.name, TemplateOnTrial(outdated, steps.baked_at(context.fleet, progress))
+            # If adopted or protected VMs fill the pool, no VM is created that could pass the steps.
+            has_place = len(members.active(context, pool)) - len(outdated) < pool.count
+            if has_place or members.updated(context, pool, progress):
+                yield pool.name, TemplateOnTrial(outdated, steps.baked_at(context.fleet, progress))
 
 
 def _out_of_service(context: PlanningContext) -> Iterator[Member]:

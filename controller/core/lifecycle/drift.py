@@ -110,10 +110,17 @@ def _lacking(template: Template, member: Member) -> Iterator[FieldDrift]:
     )
     if wanted and not found and instance.document is not None:
         yield FieldDrift("storageProfile.dataDisks", f"{len(wanted)} entries", "0 entries")
-    installed = {extension.name.lower() for extension in instance.extensions or ()}
-    for name, _ in extensions_in(template) if instance.extensions is not None else ():
-        if name.lower() not in installed:
-            yield FieldDrift(f"extensions[{name}]", "installed", "not installed")
+    for name in _lacking_extensions(template, member):
+        yield FieldDrift(f"extensions[{name}]", "installed", "not installed")
+
+
+def _lacking_extensions(template: Template, member: Member) -> list[str]:
+    """Azure lists only the names of extensions, which each tool chooses itself. So any other one may be that of the template."""
+    wanted, found = extensions_in(template), member.instance.extensions
+    if found is None or len(found) >= len(wanted):
+        return []
+    installed = {extension.name.lower() for extension in found}
+    return [name for name, _ in wanted if name.lower() not in installed]
 
 
 def _fields(

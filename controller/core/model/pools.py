@@ -25,6 +25,7 @@ from controller.core.model.availability import (
     serves,
 )
 from controller.core.model.tags import FORMER_POOL, created_from
+from providers.documents import mapping_in
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -51,6 +52,7 @@ def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict
     free = [one for one in active if _is_free(one)]
     # They count in any case, so VMs of removed pools get only the places that are left.
     assignment.fill(free, _has_template)
+    assignment.fill(free, _looks_like)
     assignment.fill(free, assignment.may_replace)
     assignment.fill(free, lambda _pool, _member: True)
     for member in free:
@@ -114,6 +116,16 @@ def _followed(
 
 def _fit(pool: Pool, member: Member) -> tuple[bool, bool]:
     return _has_template(pool, member), _has_size(pool, member)
+
+
+def _looks_like(pool: Pool, member: Member) -> bool:
+    """Whether a VM that another tool has created has the size and image of a pool. In another one, a rollout would replace it."""
+    wanted, found = (
+        mapping_in(mapping_in(document or {}, "storageProfile"), "imageReference")
+        for document in (pool.template.document, member.instance.document)
+    )
+    has_image = all(str(found.get(key)).lower() == str(wanted[key]).lower() for key in wanted)
+    return member.fingerprint is None and has_image and _has_size(pool, member)
 
 
 def _most(pool: Pool) -> int:

@@ -45,11 +45,19 @@ def quarantine_refusal(member: Member) -> str:
     return "it is adopted" if member.adopted else ""
 
 
-def operation_notes(context: PlanningContext) -> Iterator[str]:
-    """Name the adopted VMs that an entry of ``spec.operations`` lists in vain."""
-    for operation in context.fleet.operations:
-        listed = {name.lower() for name in operation.members or ()}
-        adopted = (member.name for member in context.by_phase.active if member.adopted)
+def notes(context: PlanningContext) -> Iterator[str]:
+    """Name the adopted VMs for which an entry of ``spec.operations``, or ``repair.keepFailed``, has no effect."""
+    fleet = context.fleet
+    keeps_failed = fleet.replaces_adopted and fleet.repair and fleet.repair.keep_failed
+    if not (keeps_failed or fleet.operations):
+        return
+    adopted = [member.name for member in context.by_phase.active if member.adopted]
+    if keeps_failed and adopted:
+        yield f"repair.keepFailed leaves out {some(adopted)}: an adopted VM that repair replaces is deleted"
+    for operation in fleet.operations:
+        listed = {
+            name.lower() for name in (adopted if operation.members is None else operation.members)
+        }
         if names := [name for name in adopted if name.lower() in listed]:
             yield f"operation {operation.id} leaves out {some(names)}: adopted VMs get no operations; use the commands for single VMs"
 

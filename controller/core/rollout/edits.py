@@ -34,19 +34,26 @@ def after_edits(context: PlanningContext) -> Mapping[str, Progress]:
         return {}
     known = read_progress(context.observed)
     return {
-        pool.name: _for_adopted(context, pool, _after_edit(context, pool, known), next_edit(known))
+        pool.name: _for_adopted(context, pool, _after_edit(context, pool, known), known)
         for pool in context.fleet.pools
     }
 
 
-def _for_adopted(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:
-    """Start a rollout without an edit for adopted VMs that differ. After one that is done, they follow like other VMs."""
+def _for_adopted(
+    context: PlanningContext, pool: Pool, progress: Progress, known: Mapping[str, Progress]
+) -> Progress:
+    """Start a rollout without an edit for adopted VMs that differ. After one that they took part in, they follow like other VMs."""
     if not progress.baseline or progress.state not in {State.IDLE, State.DONE}:
         return progress
-    is_proven = progress.state is State.DONE and members.updated(context, pool, progress)
+    took_part = progress.state is State.DONE and known.get(progress.key, progress).baseline
+    is_proven = took_part and members.updated(context, pool, progress)
     if is_proven or not any(vm.adopted for vm in members.outdated(context, pool, progress)):
         return progress
-    return replace(_started(context, pool, progress, edit), is_new=True, image=progress.image)
+    started = _started(context, pool, progress, next_edit(known))
+    # A pause or a rollback may have been lost with the tags of the scale set.
+    has_lost_tags = context.observed.serials is None and context.observed.managed
+    pause = Pause.ASKED if has_lost_tags else started.pause
+    return replace(started, is_new=True, image=progress.image, pause=pause)
 
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:

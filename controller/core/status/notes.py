@@ -383,7 +383,9 @@ def _spot_mix(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 def _drift(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    replaced = _rolled_out(context)
+    # The next pass judges the VMs that this one adopts.
+    joining = context.adopting if context.fleet.replaces_adopted else ()
+    replaced = _rolled_out(context) | {member.name for member in joining}
     names = [one.instance for one in draft.drift if one.instance not in replaced]
     if names:
         if len(names) == 1:

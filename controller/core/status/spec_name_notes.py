@@ -23,7 +23,7 @@ _FEWER = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """One note for each name that has no effect. None while the scale set does not exist."""
     fleet = context.fleet
-    yield from adopted_commands.operation_notes(context)
+    yield from adopted_commands.notes(context)
     if not context.observed.exists or not (fleet.adopt or fleet.holds or fleet.scale_in.remove):
         return
     present = {member.name.lower() for member in context.observed.members}

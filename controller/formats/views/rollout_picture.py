@@ -268,4 +268,4 @@ def _by_template(facts: InstanceFacts, rollout: PoolRollout, *, is_outdated: boo
         return Kind.UNWANTED if is_outdated or facts.updated else Kind.EARLIER
     if facts.updated:
         return Kind.NEW
-    return Kind.OTHER if facts.adopted else Kind.OLD
+    return Kind.OTHER if facts.adopted and not is_outdated else Kind.OLD

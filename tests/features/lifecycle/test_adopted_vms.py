@@ -13,11 +13,23 @@ from controller.core.later_steps import with_later_steps
 from controller.core.model.steps import Delete
 from controller.core.plan import observe_context
 from controller.core.rollout import control
+from controller.formats.views.observed_fleet import ObservedFleet
+from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
 from providers.simulated.world.scenario import BadTemplate
-from tests.harness.running_fleet import IMAGE, NEW, OLD, SIZES, RunningFleet, quick, template
+from tests.harness.running_fleet import (
+    IMAGE,
+    NEW,
+    OLD,
+    SIZES,
+    RunningFleet,
+    pools,
+    quick,
+    template,
+    vm,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,22 +54,26 @@ def adopted(
 ) -> RunningFleet:
     """A fleet that has adopted three VMs, which are like its template except for these parts of their storage profiles."""
     web = RunningFleet(replicas=0, **{"update": quick(), **spec})
-    document, ref = web.fleet.pools[0].template.document, web.fleet.ref
     for name, zone, own in zip(NAMES, zones, storage, strict=True):
-        made = rendered(document, name)
-        made["storageProfile"] |= own
-        web.region.create(
-            ref, InstanceRequest(name, zone, None, SIZES[0], Priority.REGULAR, {}, made)
-        )
-        web.skip(5)
-        for row in made.get("extensions", ()):
-            web.by_hand(name, InstallExtension(row["name"], row["properties"]))
+        create_by_hand(web, name, zone, own)
     web.skip(2 * 24 * 60)
     web.edit(replicas=3, adopt=NAMES)
     web.run(3)
     web.forget()
     assert web.serving == set(NAMES)
     return web
+
+
+def create_by_hand(web: RunningFleet, name: str, zone: str, storage: dict[str, Any]) -> None:
+    """Create a VM like the first pool's. Its extensions have other names than those of the template."""
+    made = rendered(web.fleet.pools[0].template.document, name)
+    made["storageProfile"] |= storage
+    web.region.create(
+        web.fleet.ref, InstanceRequest(name, zone, None, SIZES[0], Priority.REGULAR, {}, made)
+    )
+    web.skip(5)
+    for row in made.get("extensions", ()):
+        web.by_hand(name, InstallExtension(f"{name}-{row['name']}", row["properties"]))
 
 
 def rendered(document: Any, name: str) -> Any:
@@ -271,7 +287,15 @@ def test_settings_without_effect_are_named() -> None:
     assert "`adoptionPolicy: Replace` has no effect" in warning.message
     web.edit(operations=[{"id": "patch", "do": "Restart", "members": ["anna"]}])
     web.run(1)
-    assert "operation patch leaves out anna" in web.said
+    assert "operation patch leaves out anna:" in web.said
+    web.edit(
+        operations=[{"id": "all", "do": "Restart", "members": "all"}],
+        repair={"keepFailed": {}},
+        drain={},
+    )
+    web.run(1)
+    assert "operation all leaves out anna, bert" in web.said
+    assert "repair.keepFailed leaves out anna, bert" in web.said
 
 
 def test_followed_image() -> None:
@@ -284,3 +308,73 @@ def test_followed_image() -> None:
     assert web.requests == []
     web.region.publish_image("24.04.202701010")
     web.until(lambda: web.images == {"24.04.202701010": 3}, minutes=180)
+
+
+@pytest.mark.parametrize("command", ["pause", "undo"])
+def test_lost_tags_replace_nothing(command: str) -> None:
+    """A rollout that a person has stopped does not go on when the scale set loses its tags, but after ``rollout resume``."""
+    web = adopted()
+    web.edit(replicas=4)
+    web.run(15)
+    web.edit(NEW, adoptionPolicy="Replace")
+    web.until(lambda: web.sent("delete"))
+    web.command(command)
+    web.run(30)
+    web.forget()
+    web.write_tags({})
+    web.run(30)
+    assert (web.sent("create", "delete"), web.rollout.state) == ([], "Paused")
+    web.command("resume")
+    web.converge()
+    assert web.images == {NEW: 4}
+
+
+def test_policy_begins_with_the_first_step() -> None:
+    """A rollout that has ended without the adopted VMs does not spare them the steps and their bake times."""
+    web = adopted(update=quick(30, maxSurge=3))
+    web.edit(NEW)
+    web.run(10)
+    web.edit(replicas=4)
+    web.run(8)
+    web.edit(adoptionPolicy="Replace")
+    web.run(25)
+    assert web.sent("delete") == []
+    web.converge()
+    assert web.images == {NEW: 4}
+
+
+def test_vms_join_the_pool_with_their_image() -> None:
+    """Of two pools with the same size, each gets the VM that has its image, so that none is replaced."""
+    web = RunningFleet(**pools(a=0, b=0), update=quick())
+    create_by_hand(web, "anna", "1", image(NEW))
+    create_by_hand(web, "bert", "2", image(OLD))
+    both = [*pools(OLD, a=1)["pools"], *pools(NEW, b=1)["pools"]]
+    web.edit(pools=both, adopt=["anna", "bert"], adoptionPolicy="Replace")
+    web.converge()
+    assert web.sent("create", "delete") == []
+
+
+@pytest.mark.parametrize("policy", ["Keep", "Replace"])
+def test_adopted_vm_fills_the_pool(policy: str) -> None:
+    """The last VM with the earlier template does not wait for new VMs if an adopted one has taken their place."""
+    web = RunningFleet(replicas=1, update=quick(), adoptionPolicy=policy)
+    create_by_hand(web, "anna", "1", image(NEW))
+    web.edit(NEW, adopt=["anna"])
+    web.run(10)
+    assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
+    web.approve()
+    web.converge()
+    assert (web.names("create", "delete"), web.rollout.state) == ([vm(1)], "Done")
+
+
+def test_outdated_vm_is_shown_as_old() -> None:
+    """No note says that it stays, also in the pass that adopts it, and the status page shows it as old."""
+    web = RunningFleet(replicas=0, update=quick())
+    create_by_hand(web, "anna", "1", image("0.9.0"))
+    web.edit(replicas=1, adopt=["anna"], adoptionPolicy="Replace")
+    web.run(1)
+    assert "does not replace" not in web.said
+    web.until(lambda: web.sent("create"))
+    seen = ObservedFleet(web.fleet, web.last.observed)
+    (picture,) = rollout_pictures(seen, web.plan, frozenset())
+    assert [tile.kind for tile in picture.total.tiles] == ["old"]
