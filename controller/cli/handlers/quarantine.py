@@ -26,7 +26,6 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
 from controller.core.model.tags import QUARANTINE, ROLE
 from controller.core.placement.network_preflight import backend_pools_in
-from controller.core.protection import adopted_commands
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.formats.views.phrases import moment
 from controller.spec.choices import Action
@@ -140,10 +139,10 @@ def _requested(request: QuarantineRequest, context: PlanningContext) -> dict[str
 
 def _check_member(request: QuarantineRequest, context: PlanningContext, member: Member) -> None:
     refused = f"{member.name} was not changed"
-    without_pool = "" if member.name in context.pools else "its pool is not in the spec"
-    if obstacle := adopted_commands.quarantine_refusal(member) or without_pool:
+    if member.adopted or member.name not in context.pools:
+        why = "it is adopted" if member.adopted else "its pool is not in the spec"
         raise CommandError(
-            f"{refused}: {obstacle}", hint="use `evenkeel drain`, later `evenkeel replace`"
+            f"{refused}: {why}", hint="use `evenkeel drain`, later `evenkeel replace`"
         )
     if member.instance.power_state is not PowerState.RUNNING or member in context.by_phase.creating:
         raise CommandError(

@@ -1,6 +1,6 @@
 """What a person cannot ask of adopted VMs. A command that would have no effect is refused, and one that has some names the rest.
 
-All other commands treat adopted VMs like any other.
+``quarantine`` refuses them itself. All other commands treat adopted VMs like any other.
 """
 
 from __future__ import annotations
@@ -38,11 +38,6 @@ def rollout_refusal(context: PlanningContext, command: str, pools: Collection[st
     if has_work or not names or len(names) < len(_members(context, pools)):
         return ""
     return f"all its VMs are adopted, and {WHY[command]}"
-
-
-def quarantine_refusal(member: Member) -> str:
-    """Say that a VM cannot be put into quarantine, whose record needs a serial number; empty if it can."""
-    return "it is adopted" if member.adopted else ""
 
 
 def notes(context: PlanningContext) -> Iterator[str]:
