@@ -226,7 +226,7 @@ def test_reimage_without_a_template_waits() -> None:
 def test_patches_that_only_their_operation_reports(ended: dict[str, Any], words: str) -> None:
     """A failed installation stops the operation also if the instance view does not show it, and its result cannot be read at first."""
     web = AzureFleet(replicas=2)
-    emulated, readable_from = web.cloud.transport.answer, web.minute + 6
+    emulated, readable_from = web.cloud.transport.answer, web.minute + 9
 
     def answer(sent: SentRequest) -> Reply | Exception:
         if sent.path.endswith("/installPatches"):
@@ -237,6 +237,6 @@ def test_patches_that_only_their_operation_reports(ended: dict[str, Any], words:
 
     web.cloud.transport.answer = answer
     web.edit(operations=[{"id": "kernel", "do": "InstallPatches", "members": "all"}])
-    web.run(12)
+    web.run(14)
     assert (web.names("installPatches"), web.stalled) == ([vm(1)], "PatchesFailed")
     assert words in web.said
