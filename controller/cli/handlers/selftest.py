@@ -21,7 +21,7 @@ from controller.cli.output.selftest_text import Progress, announcement, report_l
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.model.phrases import some
 from controller.engine.pass_report import failure_verdict
-from controller.engine.selftest.cleanup import is_of, runs_in
+from controller.engine.selftest.cleanup import created_by, runs_in
 from controller.engine.selftest.recording import Anonymizer
 from controller.engine.selftest.report import Stage
 from controller.engine.selftest.resources import Resources, name_of
@@ -137,6 +137,11 @@ class SelftestCommand:
                 command=self._clean_command if is_left else "",
             )
         composition = self._composition
+        if locks := composition.run(composition.provider.observe(scratch.ref(WEB), ())).locks:
+            raise CommandError(
+                f"the self-test could not delete what it creates: {locks[0].scope} has a lock",
+                hint="use a resource group without a lock on it or on its subscription",
+            )
         catalog = composition.run(
             composition.provider.catalog(scratch.subscription, scratch.location)
         )
@@ -198,15 +203,15 @@ class SelftestCommand:
         printer.message(f"evenkeel: the report and the traffic are in {directory}")
 
     def _clean(self, group: Scratch, listed: Sequence[Document]) -> int:
-        runs, ids = runs_in(group, listed), [str(row.get("id")) for row in listed]
-        own = [name_of(one) for one in ids if any(is_of(run, one) for run in runs)]
+        runs = runs_in(group, listed)
+        own = [name_of(one) for run in runs for one in created_by(run, listed)]
         if own:
             self._printer.message("\n  ".join((f"A self-test has left in {group.group}:", *own)))
             self._confirm("Delete these?")
         for test in map(self._selftest, runs):
             if not self._composition.run(test.clean_up()):
                 raise self._left_over(test)
-        others = "; its other resources were not touched" if len(ids) > len(own) else ""
+        others = "; its other resources were not touched" if len(listed) > len(own) else ""
         self._printer.message(f"evenkeel: {group.group} has nothing left of a self-test{others}")
         return Exit.DONE
 

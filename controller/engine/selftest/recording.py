@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 from controller.engine.selftest.cleanup import is_of
 from controller.formats.redact import redact_text
+from controller.spec.azure.os import HEALTH_EXTENSION
 from controller.spec.yaml.secrets import MASK
 
 if TYPE_CHECKING:
@@ -28,14 +29,19 @@ _HEADERS = re.compile(
     "date|etag|location|azure-asyncoperation|retry-after|content-type|x-ms-ratelimit-remaining-.*"
 )
 _ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32}", re.IGNORECASE)
+_NAME = r"(?:[\w().-]|%(?!2[07F])[0-9A-F]{2})+"
+"""The name of a resource. In a URL it may be encoded, and ends at an encoded space, quote or slash."""
 _REPLACEMENTS = tuple(
     (re.compile(pattern, re.IGNORECASE), placeholder)
     for pattern, placeholder in (
+        (r"https?://(?!aka\.ms/|\w+\.microsoft\.com/)[^/\s]+", "https://example.com"),
         (r"https?://[^/\s]+(?=/subscriptions|/providers)", _ORIGIN),
         # Azure signs the URLs of operations, and the links to next pages contain ids.
         (r"(?<=\?)(?:(?:[ptcsh]|(?:\$|%24)?skiptoken)=[^&\s]*&?)+", ""),
         (r"&(?:[ptcsh]|(?:\$|%24)?skiptoken)=[^&\s]*", ""),
-        (r"(resourceGroups(?:/|%2F)|resource ?group ')[\w().-]*[\w()-]", rf"\1{_GROUP}"),
+        (rf"(resourceGroups(?:/|%2F)|resource ?group '){_NAME}", rf"\1{_GROUP}"),
+        # Policies give VMs and NICs the identities and security groups of others.
+        (rf"({_GROUP}/providers/[\w.]+/\w+/)(?!selftest-){_NAME}", r"\1other"),
         (r"(managementGroups/|policy(?:Set)?(?:Assignment|Definition)s/)[\w().-]+", r"\1name"),
         (r"[\w.+#-]+@[\w-]+(?:\.[\w-]+)+", "user@example.com"),
     )
@@ -47,6 +53,7 @@ _PLACEHOLDERS: Document = {
     "internaldomainnamesuffix": "example.internal.cloudapp.net",
     "adminpassword": MASK,
     "script": MASK,
+    "currentvalue": 0,
     "protectedsettings": {},
     "systemdata": {},
     "additionalinfo": [],
@@ -97,6 +104,9 @@ class Anonymizer:
         if name == "tags" and isinstance(value, Mapping):
             # Policies add tags with the names of people and cost centres.
             value = {tag: text for tag, text in value.items() if tag.startswith("evenkeel-")}
+        if name in {"resources", "extensions"} and isinstance(value, list):
+            # The settings and the output of extensions that policies install may have keys.
+            value = [one for one in value if _is_health_extension(one)]
         return _PLACEHOLDERS.get(name.lower(), self.value(value))
 
     def _text(self, text: str) -> str:
@@ -111,6 +121,10 @@ class Anonymizer:
     def _placeholder(self, found: re.Match[str]) -> str:
         number = self._numbers.setdefault(found[0].lower().replace("-", ""), len(self._numbers))
         return f"00000000-0000-0000-0000-{number:012}" if "-" in found[0] else f"{number:032}"
+
+
+def _is_health_extension(extension: Json) -> bool:
+    return isinstance(extension, Mapping) and extension.get("name") == HEALTH_EXTENSION
 
 
 def _parsed(content: bytes) -> Json:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.engine.observe.retries import read_with_retries
 from controller.engine.selftest.scratch import SelftestError
 from providers.documents import mapping_in
-from providers.errors import CallError, Conflict, NotFound
+from providers.errors import CallError, Conflict, Locked, NotFound, Rejected
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -28,6 +28,8 @@ _VERSIONS = {
 """The api-version by the start of a resource's type. The first match applies."""
 
 _WAIT_SECONDS = 600
+_LAG_SECONDS = 180
+"""For this long Azure may refuse a deletion because of a lock or a VM that is gone."""
 _MAX_PAUSE_SECONDS = 5
 
 
@@ -69,7 +71,7 @@ class Resources:
         self, resource: str, send: Callable[[], Awaitable[None]] | None = None
     ) -> None:
         """Delete a resource if it exists, with a DELETE or with ``send``, and wait until it is gone."""
-        why = ""
+        why, started = "", self.clock.elapsed
         async for _ in self._attempts():
             try:
                 found = await self.read(resource)
@@ -81,6 +83,9 @@ class Resources:
                     )()
             except (CallError, Conflict, NotFound) as error:
                 why = f": {error}"
+            except (Locked, Rejected):
+                if self.clock.elapsed - started > _LAG_SECONDS:
+                    raise
         raise SelftestError(f"Azure has not deleted {name_of(resource)} in time{why}")
 
     async def _attempts(self) -> AsyncIterator[None]:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, urlencode
 from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
 import pytest
@@ -24,13 +25,15 @@ from controller.engine.services import Services
 from controller.engine.setup.compose import Composition
 from providers.azure.http.pipeline import ConnectionOptions
 from providers.azure.http.rate_limits import Rates
+from providers.base import LockLevel
 from providers.plain_requests import Exchange
 from providers.simulated.world.scenario import CommandOutput, MetricValue
 from tests.features.spot_notices.stand_ins import MetadataService
 from tests.harness.conformance.report_page import replayed
 from tests.harness.fakes.emulated_azure import EmulatedCloud, send_to_emulator
-from tests.harness.fakes.fake_arm import SentRequest, an_error
+from tests.harness.fakes.fake_arm import Reply, SentRequest, an_error
 from tests.harness.fakes.json_server import json_server
+from tests.harness.thorough import THOROUGH, one_in
 from tests.harness.virtual_time import LoopClock, run_in_time_of
 from tests.providers.region_setup import an_empty_region
 
@@ -40,7 +43,6 @@ if TYPE_CHECKING:
 
     from providers.emulator.azure_compute import AzureCompute
     from tests.cli.command_line import Shell
-    from tests.harness.fakes.fake_arm import Reply
 
 SUBSCRIPTION, GROUP = "5ab5c219-7c1d-4e0f-9a3b-0123456789ab", "Contoso-Scratch"
 GROUP_ID = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/{GROUP}"
@@ -138,9 +140,14 @@ def test_whole_run(
         f"{SUBSCRIPTION}|{GROUP}|ssh-ed25519|Bearer|localhost", written, re.IGNORECASE
     )
     assert all(one.startswith("0" * 8) for one in re.findall(r"\w{8}(?:-\w{4}){3}-\w{12}", written))
-    ledger = replayed(tmp_path)
+    if THOROUGH or unhelpful:
+        _check_replay(tmp_path, len(account.traffic), unhelpful=unhelpful)
+
+
+def _check_replay(directory: Path, requests: int, *, unhelpful: bool) -> None:
+    ledger = replayed(directory)
     assert ledger.cases == 1
-    assert ledger.asked > 0.8 * len(account.traffic), ledger.left_out
+    assert ledger.asked > 0.8 * requests, ledger.left_out
     refusals = {one.operation for one in ledger.times if "instead of 400" in one.how}
     assert ("POST virtualMachineScaleSets/delete" in refusals) is unhelpful
     assert ledger.equal > (0.8 if unhelpful else 0.95) * ledger.compared
@@ -152,14 +159,59 @@ def test_interruption_deletes_only_its_own(tmp_path: Path) -> None:
     account = Account(tmp_path)
 
     def interrupt() -> None:
+        # The portal proposes this name for a new disk of a VM.
+        vm = next(one for one in account.resources if one.endswith("-web-000001"))
+        others.append(f"{vm.replace('/virtualMachines/', '/disks/')}_DataDisk_0")
+        empty = {"creationData": {"createOption": "Empty"}, "diskSizeGB": 4}
         account.send("PUT", FOREIGN, {"location": "westeurope"})
+        account.send("PUT", others[1], {"location": "westeurope", "properties": empty})
+        signal.raise_signal(signal.SIGINT)
+
+    others = [FOREIGN]
+    account.when_locked(interrupt)
+    assert account.selftest() == Exit.INTERRUPTED
+    assert (set(account.resources), list(account.cloud.region.world.locks())) == (set(others), [])
+    assert (account.results["rollout"], account.results["cleanup"]) == ("skipped", "passed")
+    assert "0123abcd" not in (tmp_path / RECORDING).read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "ending", "reply"),
+    one_in(
+        3,
+        [
+            ("DELETE", r"/locks/[^/]+", an_error(503, "ServiceUnavailable")),
+            ("DELETE", r"/virtualMachines/[^/]+", an_error(409, "ScopeLocked")),
+            ("DELETE", r"/virtualMachineScaleSets/[^/]+", an_error(400, "OperationNotAllowed")),
+        ],
+    ),
+)
+def test_cleanup_outlasts_a_refusal(tmp_path: Path, method: str, ending: str, reply: Reply) -> None:
+    """All is deleted although Azure fails once, or still knows a lock or a VM that is gone."""
+    account, replies = Account(tmp_path), [reply]
+
+    def interrupt() -> None:
+        account.intercept = lambda sent: (
+            replies.pop()
+            if replies and sent.method == method and re.search(f"{ending}$", sent.path)
+            else None
+        )
         signal.raise_signal(signal.SIGINT)
 
     account.when_locked(interrupt)
     assert account.selftest() == Exit.INTERRUPTED
-    assert (account.resources, list(account.cloud.region.world.locks())) == ([FOREIGN], [])
-    assert (account.results["rollout"], account.results["cleanup"]) == ("skipped", "passed")
-    assert "0123abcd" not in (tmp_path / RECORDING).read_text()
+    assert (replies, account.resources) == ([], [])
+
+
+@pytest.mark.parametrize("scope", [GROUP_ID, f"/subscriptions/{SUBSCRIPTION}"])
+def test_locked_group_is_refused(tmp_path: Path, scope: str) -> None:
+    """Under a lock that would prevent the cleanup, nothing is created."""
+    account = Account(tmp_path)
+    account.cloud.add_lock(LockLevel.CAN_NOT_DELETE, scope)
+    with pytest.raises(CommandError, match="could not delete what it creates"):
+        account.selftest()
+    assert account.changes == []
 
 
 @pytest.mark.slow
@@ -183,17 +235,18 @@ def test_clean_after_a_kill(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_one_failure_stops_no_other_stage(tmp_path: Path) -> None:
-    """Without the permission to create locks, that stage alone fails, with Azure's words and exit code 1."""
+@pytest.mark.parametrize(
+    ("path", "stage"), one_in(2, [("/natGateways/", "network"), ("/locks/", "lock")])
+)
+def test_failed_stage(tmp_path: Path, path: str, stage: str) -> None:
+    """Without a permission, one stage fails with Azure's words and exit code 1, and only those that need it are skipped."""
     account = Account(tmp_path)
-    refusal = an_error(403, "AuthorizationFailed", "ana@contoso.com may not write locks")
-    account.intercept = lambda sent: (
-        refusal if sent.method == "PUT" and "/locks/" in sent.path else None
-    )
+    refusal = an_error(403, "AuthorizationFailed", "ana@contoso.com may not write this")
+    account.intercept = lambda sent: refusal if sent.method == "PUT" and path in sent.path else None
     assert account.selftest() == Exit.ERROR
-    (failed,) = (stage for stage in account.report["stages"] if stage["result"] != "passed")
-    assert failed["name"] == "lock"
-    assert "user@example.com may not write locks" in failed["detail"]
+    (failed,) = (one for one in account.report["stages"] if one["result"] == "failed")
+    assert (failed["name"], "skipped" in account.results.values()) == (stage, stage == "network")
+    assert "user@example.com may not write this" in failed["detail"]
     assert account.resources == []
 
 
@@ -256,6 +309,31 @@ def test_what_azure_adds_is_removed() -> None:
     assert not re.search(rf"contoso|{SUBSCRIPTION}|20\.1\.2\.3", text, re.IGNORECASE)
     assert "kept" in text
     assert "/operations/a?api-version=1" in text
+
+
+def test_what_policies_add_is_removed() -> None:
+    """Extensions, identities and storage of others on a VM are not recorded, nor the use of quotas, nor an encoded group."""
+    scratch = Scratch(SUBSCRIPTION, "Übung(Contoso)", "westeurope", "0123abcd")
+    vm = scratch.ref(WEB).instance_id(f"{scratch.prefix}web-000001")
+    identity = f"{GROUP_ID}/providers/Microsoft.ManagedIdentity/userAssignedIdentities/Contoso"
+    health = {"name": "HealthExtension", "properties": {"settings": {"protocol": "kept"}}}
+    scanner = {"name": "Scanner", "properties": {"settings": {"LicenseCode": "Contoso"}}}
+    output = {"name": "Script", "substatuses": [{"message": "joined Contoso"}]}
+    received = {
+        "id": vm,
+        "identity": {"userAssignedIdentities": {identity: {}}},
+        "resources": [health, scanner],
+        "properties": {
+            "instanceView": {"extensions": [output]},
+            "bootDiagnostics": {"storageUri": "https://contoso.blob.core.windows.net/"},
+        },
+        "currentValue": 4711,
+    }
+    url = f"https://localhost{quote(vm)}?{urlencode({'$filter': repr(vm)})}"
+    exchange = Exchange("GET", url, b"", 200, {}, json.dumps(received).encode())
+    text = json.dumps(Anonymizer(scratch).recording([exchange]))
+    assert not re.search("contoso|bung|4711", text, re.IGNORECASE)
+    assert (text.count("selftest-0123abcd-web-000001"), "kept" in text) == (3, True)
 
 
 @pytest.mark.parametrize(("is_cached", "second"), [(False, "signed"), (True, "cached")])
