@@ -175,6 +175,12 @@ class PoolOfferings:
             return self._half_open(choice, zone, priority)
         where = unavailable_offerings.describe(unavailable.zone)
         detail = f"no {priority} capacity for {choice.name}{where} ({unavailable.code})"
+        # Only a failure without a known lack of capacity is limited to a template.
+        if unavailable.template and unavailable.code != unavailable_offerings.EVICTED:
+            detail = (
+                f"a creation of {choice.name}{where} has failed ({unavailable.code}) and is tried again later; "
+                "its error says whether the template is the cause"
+            )
         return Blocked(Prevented.NO_CAPACITY, detail, until=unavailable.until)
 
     def tries(
