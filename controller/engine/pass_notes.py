@@ -41,7 +41,7 @@ def with_warnings(report: PassReport, warnings: tuple[Finding, ...]) -> PassRepo
 
 
 def with_fallbacks(report: PassReport, services: Services) -> PassReport:
-    """Add the fallbacks that the provider has used and no report has yet."""
+    """Add the fallbacks that the provider has used and no report has yet. Only for a report that users get to see."""
     new = services.new_fallbacks()
     return replace(report, fallbacks=(*report.fallbacks, *new)) if new else report
 

@@ -132,7 +132,7 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
         if others and report.observed and report.plan:
             others.add_plan(fleet, report.observed, report.plan)
     report = await attempt(read_warnings(context, fleet, report), report, clock)
-    return with_prices(with_fallbacks(report, services), fleet, services.prices)
+    return with_prices(report, fleet, services.prices)
 
 
 async def _observe_and_plan(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:
@@ -238,8 +238,7 @@ async def apply_plan(
         )
         return await attempt(_execute(work, report), report, clock)
 
-    report = await record_pass(fleet, report, provider, clock, wrap_provider, change)
-    return with_fallbacks(report, services)
+    return await record_pass(fleet, report, provider, clock, wrap_provider, change)
 
 
 async def _call_hooks(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:
@@ -299,7 +298,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
     async def run(fleet: Fleet) -> PassReport:
         gate = gates[fleet.ref.subscription.lower(), fleet.ref.location.lower()]
         async with gate:
-            return await run_pass(
+            report = await run_pass(
                 fleet,
                 others.limited(provider, fleet.ref.id.lower()),
                 clock,
@@ -311,6 +310,7 @@ async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords
                 services=releasing(services, gate),
                 earlier=earlier.get(fleet.title) if earlier else None,
             )
+        return with_fallbacks(report, services)
 
     return tuple(await asyncio.gather(*(run(fleet) for fleet in fleets)))
 

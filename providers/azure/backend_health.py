@@ -33,10 +33,10 @@ if TYPE_CHECKING:
     from providers.azure.http.responses import Answer
     from providers.base import Instance, ScaleSetRef
 
-_FIRST_WAIT_SECONDS = 120
-"""How long the first call for a pool waits. A single pass has no later call."""
 _WAIT_SECONDS = 20
-"""How long other calls wait. A result that takes longer is fetched by a later one."""
+"""How long a call waits. A result that takes longer is fetched by a later one."""
+_LONG_WAIT_SECONDS = 120
+"""The same if there is no later call, or if the last one came too late to use the result."""
 _MAX_PAUSE_SECONDS = 5
 _USABLE_SECONDS = 180
 """A result that may have been ready for longer says too little about the present."""
@@ -75,7 +75,6 @@ class BackendHealth:
     ) -> frozenset[str] | None:
         """Return the instances that pass all probes of a pool; None if it has none."""
         key, region = f"{ref.id} {pool}".lower(), ref.location
-        seconds = _WAIT_SECONDS if key in self._questions else _FIRST_WAIT_SECONDS
         owners = {resource.lower(): one.name for one in instances for resource in one.resources}
         async with bounded():
             paths = await _health_paths(connection, region, pool)
@@ -87,8 +86,10 @@ class BackendHealth:
                 questions[path] = await _ask(connection, region, path, owners)
 
             await _for_all(ask, [path for path in paths if path not in questions])
+        is_alone = connection.is_single_pass or not all(one.is_usable(now) for _, one in known)
+        seconds = _LONG_WAIT_SECONDS if is_alone else _WAIT_SECONDS
         await _wait_for_results(connection, region, questions, seconds)
-        self._questions[key] = {}
+        self._questions.pop(key, None)
         passing = [
             _passing(probe, question.owners)
             for question in questions.values()

@@ -15,6 +15,7 @@ from providers.azure.failure_details import FailureDetails
 from providers.azure.fallbacks import Fallback
 from providers.azure.group_lists import GroupLists
 from providers.azure.http.pipeline import Connection
+from providers.azure.instance_protection import InstanceProtection
 from providers.azure.locks import change_lock
 from providers.azure.network import NetworkCache
 from providers.azure.orphans import OrphanedResources
@@ -100,6 +101,7 @@ class AzureProvider(AzureAccount, AzurePlainRequests, AzureCompanions):
         self._failures = FailureDetails()
         self._deletions = DeletionResults()
         self._patches = PatchResults()
+        self._protection = InstanceProtection()
         self._network = NetworkCache()
         self._group_lists = GroupLists()
         self._set_lists = ScaleSetLists()
@@ -173,7 +175,7 @@ class AzureProvider(AzureAccount, AzurePlainRequests, AzureCompanions):
         self, ref: ScaleSetRef, names: Sequence[str]
     ) -> frozenset[str] | None:
         """Read Azure's instance protection, one request for each instance."""
-        return await Reader(self._connection(), ref).protected(names)
+        return await self._protection.protected(Reader(self._connection(), ref), names)
 
     async def scale_sets(self, subscription: str) -> Mapping[ScaleSetRef, Mapping[str, str]]:
         """List the scale sets of a subscription with their tags."""

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from providers.azure.fallbacks import Fallback, is_unsupported
 from providers.azure.http.rate_limits import MAX_WAIT_SECONDS
 from providers.azure.paging import read_list, read_pages
 from providers.azure.views import (
@@ -27,7 +26,7 @@ from providers.azure.views import (
     scale_set_of,
 )
 from providers.base import Lock, LockLevel
-from providers.errors import Forbidden, NotFound, Rejected, Throttled, Transient
+from providers.errors import Forbidden, NotFound, Throttled, Transient
 from providers.managed_locks import observed_lock
 from providers.moved import forward
 
@@ -56,19 +55,6 @@ _LOCK = "/providers/microsoft.authorization/locks/"
 _VIEW = {"api-version": COMPUTE_API, "$expand": "instanceView"}
 
 T = TypeVar("T")
-
-
-class _ProtectionPolicy(msgspec.Struct, frozen=True, rename="camel"):
-    protect_from_scale_in: bool = False
-    protect_from_scale_set_actions: bool = False
-
-
-class _ScaleSetVmProperties(msgspec.Struct, frozen=True, rename="camel"):
-    protection_policy: _ProtectionPolicy = _ProtectionPolicy()
-
-
-class _ScaleSetVm(msgspec.Struct, frozen=True):
-    properties: _ScaleSetVmProperties = _ScaleSetVmProperties()
 
 
 class _Profile(msgspec.Struct, frozen=True, rename="camel"):
@@ -156,38 +142,10 @@ class Reader:
         found = await gather_limited(self.instance, distinct, self.connection.clock)
         return tuple(vm for vm in found if vm is not None)
 
-    async def protected(self, names: Sequence[str]) -> frozenset[str] | None:
-        """The instances with a protection policy; None if it cannot be read.
-
-        Flexible scale sets have it since API version 2023-09-01, but perhaps only with a profile. The role of version 0.1 cannot read it.
-        """
-        try:
-            found = await gather_limited(self._is_protected, names, self.connection.clock)
-        except Forbidden:
-            return None
-        except Rejected as error:
-            if not await self.is_refused_for_no_profile(error):
-                raise
-            # The policy is written at the path that Azure refuses, so no instance can have one.
-            self.connection.fallbacks.note(Fallback.NO_PROTECTION)
-            return None
-        return frozenset(name for name, protected in zip(names, found, strict=True) if protected)
-
-    async def is_refused_for_no_profile(self, error: Rejected) -> bool:
-        """Whether Azure may have refused a request for instances because the scale set has no VM profile."""
-        if not is_unsupported(error):
-            return False
+    async def has_profile(self) -> bool:
+        """Whether the scale set has a VM profile. Without one, Azure may refuse requests for its instances."""
         answer = await self._get(self.ref.id, {"api-version": COMPUTE_API})
-        return decode(answer.body, _ProfileOwner).properties.virtual_machine_profile is None
-
-    async def _is_protected(self, name: str) -> bool:
-        path = f"{self.ref.id}/virtualMachines/{name}"
-        try:
-            answer = await self._get(path, {"api-version": COMPUTE_API})
-        except NotFound:
-            return False
-        policy = decode(answer.body, _ScaleSetVm).properties.protection_policy
-        return policy.protect_from_scale_in or policy.protect_from_scale_set_actions
+        return decode(answer.body, _ProfileOwner).properties.virtual_machine_profile is not None
 
     async def locks(self) -> tuple[Lock, ...] | None:
         """All locks at, above and below the resource group; None without the permission to read them."""

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from azure.core import MatchConditions
 
-from providers.azure.fallbacks import Fallback
+from providers.azure.fallbacks import Fallback, is_unsupported
 from providers.azure.http.pipeline import CALL_SECONDS
 from providers.azure.http.policies import REGION
 from providers.azure.http.transport_errors import answer_of, arm_errors
@@ -143,7 +143,7 @@ class Writer:
                 force_deletion=False,
             )
         except Rejected as error:
-            if not await Reader(self.connection, self.ref).is_refused_for_no_profile(error):
+            if not is_unsupported(error) or await Reader(self.connection, self.ref).has_profile():
                 raise
             self.connection.fallbacks.note(Fallback.SINGLE_DELETIONS)
             raise Rejected(BATCH_REFUSED, str(error)) from error

@@ -44,13 +44,14 @@ def open_provider(  # noqa: PLR0913 -- optional parameters are keywords
     hooks: bool = False,
     fleets: Sequence[Fleet] = (),
     is_dry_run: bool = False,
+    is_single_pass: bool = False,
 ) -> Iterator[Composition]:
     """Open the provider for the duration of a ``with`` block. Raises ``CommandError``.
 
     ``read_only``: requests that would change something in Azure are not sent. ``mutation_seconds``: the timeout of a
     change. ``speed``: the clock of a simulated region runs on its own, this many times as fast as the wall clock.
     ``lease`` says where templates are stored, for a command with such options. ``hooks``: passes may call hooks.
-    With ``fleets``, the VM sizes in the state directory may be used. ``is_dry_run``: see ``Settings``.
+    With ``fleets``, the VM sizes in the state directory may be used. ``is_dry_run`` and ``is_single_pass``: see ``Settings``.
     """
     if not source.provider:
         raise CommandError(
@@ -72,6 +73,7 @@ def open_provider(  # noqa: PLR0913 -- optional parameters are keywords
         state_directory=lease.state_directory,
         fleets=tuple(fleets),
         is_dry_run=is_dry_run,
+        is_single_pass=is_single_pass,
     )
     with composed(settings) as composition:
         defined = configured_hooks() if hooks else None

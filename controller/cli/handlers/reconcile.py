@@ -157,7 +157,12 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
         # A saved plan is compared with one from current scale sets, and an outdated list would get it rejected.
         is_only_shown = request.out is None
         with open_provider(
-            request.source, read_only=True, lease=lease, fleets=fleets, is_dry_run=is_only_shown
+            request.source,
+            read_only=True,
+            lease=lease,
+            fleets=fleets,
+            is_dry_run=is_only_shown,
+            is_single_pass=True,
         ) as composition:
             reports = composition.run(
                 reconcile_once(
@@ -181,6 +186,7 @@ def _run(request: ReconcileRequest, fleets: Sequence[Fleet]) -> Result:
             # A saved plan is applied as it was shown, and the answer of a hook could change it.
             hooks=request.saved is None,
             fleets=fleets,
+            is_single_pass=not request.until_converged,
         ) as composition,
         recorded(request.recording(fleets), composition, request.printer) as wrap_provider,
     ):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.cli.handlers.fleet_context import failure_code
 from controller.cli.output.exit_codes import CommandError
+from controller.engine.pass_notes import with_fallbacks
 from controller.engine.reconciler import apply_plan, reconcile_once
 from controller.engine.setup.replay import replay
 from controller.formats.documents.observation import read_observation
@@ -123,7 +124,7 @@ async def apply_saved(
         )
         for fleet, report in zip(wanted, reports, strict=True)
     )
-    return tuple(await asyncio.gather(*done))
+    return tuple(with_fallbacks(one, composition.services) for one in await asyncio.gather(*done))
 
 
 def _saved(file: Path, fleets: Sequence[Fleet]) -> Mapping[str, SavedPlan]:

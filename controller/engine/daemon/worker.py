@@ -38,6 +38,7 @@ from controller.engine.middleware.request_gate import gated_provider
 from controller.engine.middleware.retry_after import RetryAfterMiddleware
 from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
 from controller.engine.pass_history import record_pass
+from controller.engine.pass_notes import with_fallbacks
 from controller.engine.pass_report import PassReport
 from controller.engine.reconciler import apply_plan, run_pass
 from controller.engine.services import NO_SERVICES, NoSamples, Services
@@ -234,6 +235,7 @@ async def _run_pass(
     finally:
         deps.store.update_fleet(entry.key, working=False)
         deps.budgets.charge(entry.key, entry.urgency, gate.pages)
+    report = with_fallbacks(report, deps.services)
     return _record_report(
         deps, state, report, _note_pass(deps, state, fleet, report, gate.last_pages)
     )

@@ -38,6 +38,7 @@ def open_azure(settings: Settings) -> Composition:
         max_wait=MAX_WAIT_SECONDS if limit is None else min(MAX_WAIT_SECONDS, limit / 4),
         early_sizes=True,
         lists_scale_sets=settings.read_only and settings.is_dry_run,
+        is_single_pass=settings.is_single_pass,
         on_exchange=settings.on_exchange,
     )
     endpoint = _endpoint(settings)

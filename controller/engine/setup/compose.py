@@ -42,7 +42,8 @@ class Settings:
     Azure tools. ``read_only`` refuses changes before they are sent. ``mutation_seconds`` is the
     time limit of a change under a lease, if there is one. ``state_directory`` may have the VM sizes of earlier commands,
     which are used only if they offer all sizes of ``fleets``; never without fleets. ``is_dry_run``: nothing acts on
-    what is read, so many fleets may share a list of their scale sets. ``on_exchange`` gets each request to ARM with its answer.
+    what is read, so many fleets may share a list of their scale sets. ``is_single_pass``: the command makes or shows one pass,
+    which waits for slow results. ``on_exchange`` gets each request to ARM with its answer.
     """
 
     provider: str = SIMULATED
@@ -59,6 +60,7 @@ class Settings:
     state_directory: Path | None = None
     fleets: tuple[Fleet, ...] = ()
     is_dry_run: bool = False
+    is_single_pass: bool = False
     on_exchange: Callable[[Exchange], None] | None = None
 
 

@@ -108,6 +108,7 @@ class ConnectionOptions:
         suggested_wait: Gets the ``Retry-After`` headers of accepted changes.
         early_sizes: Whether the VM sizes are read at the same time as a list of VMs, because a pass needs both.
         lists_scale_sets: Whether many fleets may share a list of their scale sets. Only for a dry run: it may be outdated.
+        is_single_pass: Whether no later pass can fetch a slow result, so that this one waits for it.
         fallbacks: Gets each fallback that is used.
         on_exchange: Gets each request with its answer.
     """
@@ -120,6 +121,7 @@ class ConnectionOptions:
     suggested_wait: SuggestedWait = field(default_factory=SuggestedWait)
     early_sizes: bool = False
     lists_scale_sets: bool = False
+    is_single_pass: bool = False
     fallbacks: Fallbacks = field(default_factory=Fallbacks)
     on_exchange: Callable[[Exchange], None] | None = None
 
@@ -140,6 +142,7 @@ class Connection:
     ) -> None:
         self.clock = options.clock
         self.fallbacks = options.fallbacks
+        self.is_single_pass = options.is_single_pass
         self._endpoint = endpoint
         self._options = options
         self._transport = transports(endpoint) if transports else http_transport(endpoint.ca_file)

@@ -208,7 +208,11 @@ class AzureSetup:
 
 
 def azure_setup(
-    answer: Responder, *, read_only: bool = False, published_limits: bool = False
+    answer: Responder,
+    *,
+    read_only: bool = False,
+    published_limits: bool = False,
+    is_single_pass: bool = False,
 ) -> AzureSetup:
     """Connect the Azure provider to a fake ARM that accepts any token."""
     transport, clock = FakeTransport(answer), FakeClock()
@@ -217,6 +221,7 @@ def azure_setup(
         clock,
         read_only=read_only,
         correlation="c-1",
+        is_single_pass=is_single_pass,
     )
     provider = AzureProvider(Endpoint(ARM), options, transports=lambda _endpoint: transport)
     return AzureSetup(provider, transport, clock)
