@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeGuard
 
+from controller.core.model.tags import FLEET
 from controller.engine.selftest import questions
 from controller.engine.selftest.cleanup import clean_up
 from controller.engine.selftest.resources import Resources
@@ -248,7 +249,8 @@ async def _of_selftest() -> list[SentRequest]:
         await resources.create(resource, body)
     name = f"{scratch.prefix}{vm(1)}"
     await provider.put_group(scratch.ref(WEB), ZONAL, etag=None)
-    await provider.create(scratch.ref(WEB), a_request(name, document=a_vm_document()))
+    request = a_request(name, document=a_vm_document(), tags={FLEET: scratch.ref(WEB).name})
+    await provider.create(scratch.ref(WEB), request)
     cloud.advance(400)
     await questions.read_permissions(resources)
     await questions.read_protection(scratch, resources, name)

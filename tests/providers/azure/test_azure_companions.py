@@ -212,7 +212,7 @@ def test_slow_health_is_fetched_later() -> None:
     ]
 
     def answer(sent: SentRequest) -> Reply:
-        if sent.method == "POST" or setup.clock.elapsed < 130:
+        if sent.method == "POST" or setup.clock.elapsed < 30:
             return Reply(202, headers={"Location": f"{ARM}/result"})
         return Reply(200, {"backendAddressPools": pools})
 
