@@ -32,7 +32,7 @@ from controller.core.guard.proposal import Proposal
 from controller.core.model.availability import is_provisioned
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.serials import OpenSerials, read_open_serials, serial_of
 from controller.core.model.steps import DeleteSet
 from controller.core.model.tags import HOLD, TOMBSTONE, parse_hold, parse_tombstone
@@ -49,6 +49,8 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
     from providers.base import Instance, Lock
+
+_NEED_SUCCESSOR = REPLACEMENTS | {Reason.STOPPED, Reason.EVICTED, Reason.FAILED_CREATE}
 
 
 def check(
@@ -235,11 +237,16 @@ def _suspensions(proposal: Proposal) -> Iterator[str]:
 
 
 def _incomplete_templates(proposal: Proposal) -> Iterator[str]:
-    """No VM is created from a template that lacks something."""
+    """No VM is created from a template that lacks something, and none is deleted to make way for such a VM."""
     incomplete = {pool.name for pool in proposal.fleet.pools if pool.missing}
     for step in proposal.plan.creates:
         if step.pool in incomplete:
             yield f"{step.instance} would be created from an incomplete template"
+    deletes = (step for step in proposal.plan.deletes if step.reason in _NEED_SUCCESSOR)
+    replaced = {victim.instance for step in deletes for victim in step.victims}
+    for member in proposal.observed.owned:
+        if member.name in replaced and (member.pool or "") in incomplete:
+            yield f"{member.name} would be deleted, but its template is too incomplete for a successor"
 
 
 def _extensions(proposal: Proposal) -> Iterator[str]:

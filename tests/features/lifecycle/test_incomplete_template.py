@@ -9,8 +9,10 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Memory
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
 from controller.core.plan import plan
-from tests.harness.builders import NOW, a_fleet, observed
+from tests.harness.builders import NOW, a_fleet, a_member, observed
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 
 LACKING = template(missing=["customData"])
@@ -70,3 +72,14 @@ def test_guard_refuses_creations() -> None:
     made = plan(fleet, seen, Memory(), NOW)
     lacking = replace(fleet, pools=(replace(fleet.pools[0], missing=("customData",)),))
     assert [one for one in guard.check(lacking, seen, made, NOW) if "incomplete" in one]
+
+
+def test_guard_refuses_deletions() -> None:
+    """The guard stops a plan that deletes an evicted VM for which the template can create no successor."""
+    fleet, seen = a_fleet(1), observed([a_member(1, "1")])
+    made = plan(fleet, seen, Memory(), NOW)
+    lacking = replace(fleet, pools=(replace(fleet.pools[0], missing=("customData",)),))
+    for reason in (Reason.EVICTED, Reason.SCALE_IN):
+        step = Delete(reason, (Victim("web-000001", "why"),), inferred=False)
+        said = " ".join(guard.check(lacking, seen, replace(made, steps=(step,)), NOW))
+        assert ("incomplete" in said) is (reason is Reason.EVICTED)
