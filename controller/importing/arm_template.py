@@ -420,4 +420,5 @@ def _is_module(entry: Resource) -> bool:
 
 def _child(parent: str, kind: str, child: object) -> object:
     name = text(child, "name")
-    return {"id": f"{parent}/{kind}/{name}", "name": name, UNKNOWN: UNKNOWN} if name else UNKNOWN
+    rest = dict.fromkeys(("etag", "type", "properties"), UNKNOWN)
+    return {"id": f"{parent}/{kind}/{name}", "name": name, **rest} if name else UNKNOWN

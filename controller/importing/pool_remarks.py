@@ -69,9 +69,12 @@ def add_remarks(
 
 def add_missing(draft: Draft, above: Path, pool: Fields, missing: Iterable[str]) -> None:
     """Keep a pool from creating VMs until a person has added or waived what it lacks."""
-    entries = still_missing(missing, pool["template"])
+    named = dict.fromkeys(missing)
+    unset = still_missing(named, pool["template"])
+    # An entry would not count if its field is set already, although a part of that field is missing.
+    entries = [one if one in unset else f"the rest of {one}" for one in named]
     if entries:
-        pool["template"] = {"missing": list(entries), **pool["template"]}
+        pool["template"] = {"missing": entries, **pool["template"]}
         words = (
             f"No VM is created or replaced while the template lacks {some([quoted(one) for one in entries])}. "
             "Add what new VMs need, and remove the other entries from `missing`"

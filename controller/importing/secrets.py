@@ -15,6 +15,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from controller.formats.redact import redact_text
+from controller.importing.inventory import at
 from controller.spec.yaml.secrets import is_secret_key
 
 if TYPE_CHECKING:
@@ -22,22 +23,21 @@ if TYPE_CHECKING:
 
 _SHORTEST = 6
 """Shorter texts occur in other values by chance."""
-_VENDORS_NAME = re.compile(
-    r"(?i:(?<!public)(?<!public_)keys?|(?<![a-z])(?:pat|pass|pw|sas))\d*$|[a-z](?:Pat|PAT|Pass|Pw|Sas|SAS)$"
-)
-"""Vendors of extensions have many names for a key, which also name other things."""
+_VENDORS_NAME = re.compile(r"(?i:(?<!public)(?<!public_)keys?)\d*$")
+"""Many vendors of extensions call a credential only a key, as they call other things."""
+_SHORT_NAMES = frozenset({"pat", "pass", "pw", "sas"})
 _ABOUT_A_SECRET = re.compile(
-    r"(?:name|id|type|kind|mode|method|path|file|location|store|version|algorithm|format|policy|provider|source|scope"
+    r"\b(?:name|user|username|(?<!secret )id|type|kind|mode|method|path|file|location|store|version|algorithm|format|policy|provider|source|scope"
     r"|audience|issuer|thumbprint|length|lifetime|expiry|expiration|timeout|interval|seconds|minutes|hours|days|ttl"
-    r"|ins|enabled|required|managementsettings)s?$"
+    r"|in s|enabled|required|management settings)s?$"
 )
-"""The ends of keys such as ``secretName``, in lower case."""
+"""The last words of keys such as ``secretName``. The id of a secret is itself one in HashiCorp Vault."""
 _IN_A_VAULT = re.compile(r"(?i)/subscriptions/\S+|https://[\w-]+\.(?:vault|managedhsm)\.[\w.:/-]+")
 _REFERENCE = re.compile(
-    r"(?i)https?://[\w.:/-]+|/(?:etc|home|mnt|opt|run|usr|var)/[\w./-]+|true|false|PrivateSettingsRef:\w+"
+    r"(?i)https?://(?!.*[a-z0-9]{24})[\w.:/-]+|/(?:etc|home|mnt|opt|run|usr|var)/[\w./-]+|true|false|PrivateSettingsRef:\w+"
 )
-"""The last form names a protected setting of the DSC extension."""
-_WORDS = re.compile(r"[A-Za-z][a-z]*(?:[ _.-]?[A-Za-z][a-z]+)*+")
+"""A URL with a long word can contain a key. The last form names a protected setting of the DSC extension."""
+_WORDS = re.compile(r"(?!.*[a-z]{16})(?![a-f]{12})[A-Za-z][a-z]*(?:[ _.-]?[A-Za-z][a-z]+)*+")
 _WORD_OF_A_KEY = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
 _BASE64 = re.compile(r"[A-Za-z0-9+/]{12,}={0,2}")
 _LONG_WORD = re.compile(r"[A-Za-z0-9+]{24,}|(?<![\w/.])[A-Za-z0-9+/]{43}=")
@@ -58,6 +58,12 @@ def is_secret(keys: Sequence[str], value: object, known: Collection[str]) -> boo
         if not decoded and _is_random(found):
             return True
     return False
+
+
+def is_named_secret(entry: object) -> bool:
+    """Whether an entry such as ``{"name": "PASSWORD", "value": ...}`` has a secret, with its name taken for the key."""
+    name, value = at(entry, "name") or at(entry, "key"), at(entry, "value")
+    return isinstance(name, str) and is_secret([name], value, ())
 
 
 def as_secrets(values: Iterable[object]) -> frozenset[str]:
@@ -81,18 +87,27 @@ def _is_credential(keys: Sequence[str], text: str) -> bool:
     is_opaque = len(text) >= _SHORTEST and not _WORDS.fullmatch(text)
     hints = (key for key in keys if is_secret_key(key) and not _is_about_a_secret(key))
     is_suspect = bool(_VENDORS_NAME.search(keys[-1])) or any(hints)
-    return _names_one(keys[-1], text) or (is_opaque and is_suspect)
+    is_below_one = len(text) >= _SHORTEST and any(_names_one(key, text) for key in keys)
+    return _names_one(keys[-1], text) or is_below_one or (is_opaque and is_suspect)
 
 
 def _names_one(key: str, text: str) -> bool:
     """Whether a key ends with the name of a credential, as ``dbPassword`` and ``api_key`` do, and the text can be one."""
-    before, last = ["", "", *_WORD_OF_A_KEY.findall(key)][-2:]
-    is_named = is_secret_key(last) or (is_secret_key(before + last) and not is_secret_key(before))
+    before, last = ["", "", *(word for word in _words_of(key) if word != "value")][-2:]
+    is_named = (
+        is_secret_key(last)
+        or (is_secret_key(before + last) and not is_secret_key(before))
+        or (last in _SHORT_NAMES and len(text) >= _SHORTEST)
+    )
     return is_named and bool(text) and not _is_reference(text) and not _is_about_a_secret(key)
 
 
 def _is_about_a_secret(key: str) -> bool:
-    return _ABOUT_A_SECRET.search(re.sub(r"[^a-z]", "", key.lower())) is not None
+    return _ABOUT_A_SECRET.search(" ".join(_words_of(key))) is not None
+
+
+def _words_of(key: str) -> list[str]:
+    return [word.lower() for word in _WORD_OF_A_KEY.findall(key)]
 
 
 def _is_reference(text: str) -> bool:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import at, entries, mapping, present, text, unless
-from controller.importing.secrets import is_secret
+from controller.importing.secrets import is_named_secret, is_secret
 from providers.arm_templates.values import Unknown
 
 if TYPE_CHECKING:
@@ -48,7 +48,9 @@ def extension_fields(extensions: Sequence[Source], vm_id: str, secrets: Collecti
         elif vm_id and vm_id.lower() in repr(model["settings"].value).lower():
             words = f"{quoted(name)} is left out, because its settings name the VM itself"
             extension.report("extensions", words, f"extensions.{name}")
-        elif not health and _is_health(model):
+        elif (
+            not health and _is_health(model) and not is_secret((), model["settings"].value, secrets)
+        ):
             health = _health(model)
         else:
             found[name] = _extension(name, model, secrets)
@@ -100,7 +102,9 @@ def _settings(name: str, settings: Source, secrets: Collection[str]) -> Any:
             # A reviewer of the spec could not see a secret in it: it is encoded, and often compressed.
             words = f"the script of {quoted(name)} was not copied, because it may contain secrets"
             part.report("extensions", words, f"{field}.settings.script")
-        elif not part.parts() and is_secret(keys, part.value, secrets):
+        elif is_named_secret(part.value) or (
+            not part.parts() and is_secret(keys, part.value, secrets)
+        ):
             words = f"the setting {quoted('.'.join(keys))} of {quoted(name)} looks like a secret and is left out"
             part.report("extensions", words, f"{field}.{PROTECTED}")
         else:

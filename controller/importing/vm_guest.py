@@ -81,7 +81,7 @@ def _login(profile: Source, guest: Source, system: str) -> Fields:
         password.report("adminUsername", words)
     elif system and profile and not guest.flag("disablePasswordAuthentication"):
         words = "login by password is enabled; new VMs accept only SSH keys"
-        password.report("sshPublicKeys", words, "sshPublicKeys")
+        password.report("sshPublicKeys", words, "" if keys else "sshPublicKeys")
     elif system:
         password.skip("")
     texts = (key.text("keyData").strip() for key in keys)

@@ -64,8 +64,8 @@ def _interface(nic: Source, vm: Resource, inventory: Inventory) -> Fields:
         address.skip("subnet")
     _report_address(first)
     fields = present(
-        subnet=first.text("subnet.id"),
-        networkSecurityGroup=model.text("networkSecurityGroup.id"),
+        subnet=_id(first["subnet"]),
+        networkSecurityGroup=_id(model["networkSecurityGroup"]),
         **{field: _ids(first.entries(name)) for name, field in _LISTS.items()},
         acceleratedNetworking=model.flag("enableAcceleratedNetworking"),
         ipForwarding=model.flag("enableIPForwarding") or None,
@@ -78,7 +78,14 @@ def _interface(nic: Source, vm: Resource, inventory: Inventory) -> Fields:
 
 
 def _ids(references: list[Source]) -> list[str]:
-    return sorted(filter(None, (one.text("id") for one in references)), key=str.lower)
+    return sorted(filter(None, map(_id, references)), key=str.lower)
+
+
+def _id(reference: Source) -> str:
+    """Take a reference. Azure ignores all but its id, so that a template can give a whole resource."""
+    if found := reference.text("id"):
+        reference.skip("")
+    return found
 
 
 def _report_address(address: Source) -> None:

@@ -8,7 +8,16 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.importing.secrets import is_secret, under_secret_names
-from tests.importing.existing_sets import KEY, NETWORK, SUBNET, Shop, comments, parsed
+from tests.importing.existing_sets import (
+    GROUP,
+    KEY,
+    MONITOR,
+    NETWORK,
+    SUBNET,
+    Shop,
+    comments,
+    parsed,
+)
 from tests.importing.source_files import arm_template
 from tests.importing.test_accounting import NIC, PROFILE, imported, set_at
 from tests.importing.test_import_from_files import from_template
@@ -20,6 +29,11 @@ if TYPE_CHECKING:
 OUTPUT = "[reference(resourceId('Microsoft.Resources/deployments', 'net'), '2022-09-01').outputs.subnet.value]"
 VNET = "resourceId('Microsoft.Network/virtualNetworks', 'shop')"
 SCRIPT = {"publisher": "A.B", "type": "CustomScript", "typeHandlerVersion": "2.1"}
+HEALTH = {"publisher": "Microsoft.ManagedServices", "type": "ApplicationHealthLinux", "typeHandlerVersion": "1.0"}  # fmt: skip
+VAULT = {
+    "secretUrl": "https://shop.vault.azure.net/secrets/agent/1",
+    "sourceVault": {"id": f"{GROUP}/providers/Microsoft.KeyVault/vaults/shop"},
+}
 
 
 def with_network_module(subnet: str) -> Any:
@@ -43,6 +57,16 @@ def test_output_of_a_module_is_evaluated(shell: Shell, output: str) -> None:
     template = parsed(ran.out)["spec"]["template"]
     assert template["network"] == {"subnet": SUBNET}
     assert template["missing"] == ["customData", "network.outbound"]
+
+
+def test_output_can_be_a_list_of_subnets(shell: Shell) -> None:
+    """A module can hand on all subnets of its network, and another can use one of them whole as a reference."""
+    template = with_network_module(f"[reference({VNET}).subnets]")
+    path = f"resources.vms.{NIC}.ipConfigurations.0.properties.subnet"
+    set_at(module_of(template), path.split("."), "[parameters('subnet')[0]]")
+    ran = from_template(shell, *PLACE, template=template, **SIZED)
+    assert parsed(ran.out)["spec"]["template"]["network"] == {"subnet": SUBNET}
+    assert "ot imported" not in ran.err
 
 
 def test_set_supplies_an_unknown_value(shell: Shell) -> None:
@@ -120,6 +144,13 @@ def test_set_without_a_mode_is_flexible() -> None:
         ({"image": "WindowsServer2022DatacenterAzureEdition", "sha256": "9f86d081884c7d659a2feaa0c55ad015", "ssh_key": KEY}, False),
         ({"passwordAttempts": 5, "authorizationScheme": "Bearer", "token": "/etc/agent/token"}, False),
         ({"passwordHash": "$6$a1b2c3"}, True),
+        ({"passwordForAdmins": "Hunter2xyz"}, True),
+        ({"passwordValue": "letmein"}, True),
+        ({"dbPass": "correcthorse"}, True),
+        ({"licenseKey": "deadbeefcafe"}, True),
+        ({"secrets": {"db": "correct-horse-battery"}}, True),
+        ({"secret_id": "1f0e2d3c-1111-2222-3333-444455556666"}, True),
+        ({"secretHook": "https://hooks.example/0123456789abcdef0123456789abcdef"}, True),
         ({"API_KEY": "letmein"}, True),
         ({"password": "abc"}, True),
         ({"password": 123456}, True),
@@ -144,6 +175,29 @@ def test_only_the_secret_is_left_out() -> None:
     }
     assert [one for one in spec.warnings if '"db.password" of "monitor"' in one]
     assert spec.fleet.pools[0].missing == ("extensions.monitor.protectedSettingsFromKeyVault",)
+
+
+@pytest.mark.parametrize(
+    "model",
+    [
+        MONITOR | {"settings": {"env": [{"name": "DB_PASSWORD", "value": "Hunter2xyz"}]}},
+        HEALTH | {"settings": {"protocol": "http", "requestPath": "/up?token=Hunter2xyz"}},
+        MONITOR | {"settings": {"password": "Hunter2xyz"}, "protectedSettingsFromKeyVault": VAULT},
+    ],
+)
+def test_secret_stops_creations_wherever_it_is(model: Any) -> None:
+    """New VMs wait for a secret of a named entry or a probe, also if the extension has other protected settings."""
+    spec = imported("db", {"extension.properties": model})
+    assert "Hunter2xyz" not in spec.text + " ".join(spec.warnings)
+    assert spec.fleet.pools[0].missing
+
+
+def test_own_identity_is_missing_beside_another() -> None:
+    """A user-assigned identity that the VM has already does not stand in for its system-assigned one."""
+    other = f"{GROUP}/providers/Microsoft.ManagedIdentity/userAssignedIdentities/logs"
+    identity = {"type": "SystemAssigned, UserAssigned", "userAssignedIdentities": {other: {}}}
+    missing = imported("db", {"vm.identity": identity}).fleet.pools[0].missing
+    assert missing == ("the rest of identity.userAssigned",)
 
 
 @pytest.mark.slow
