@@ -33,6 +33,6 @@ async def checked(draft: Draft, provider: Provider, clock: Clock) -> ImportedSpe
         draft.warnings.append(
             f"Different from the template: {some([one.instance for one in planned.drift])}"
             f"{f' ({some(fields)})' if fields else ''}. Evenkeel does not change such VMs, and reports that the "
-            "fleet does not match its spec until they are changed or replaced"
+            "fleet does not match its spec until they are changed, or replaced with `adoptionPolicy: Replace` and `update`"
         )
     return finish(draft) if others or planned.drift else imported

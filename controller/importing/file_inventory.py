@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.importing.inventory import (
@@ -33,6 +34,10 @@ _CONVERTED = frozenset(
         AUTOSCALE,
         f"{SETS}/extensions",
         f"{VMS}/extensions",
+        "Microsoft.Compute/disks",
+        "Microsoft.Network/networkInterfaces",
+        "Microsoft.Network/networkSecurityGroups",
+        "Microsoft.Network/publicIPAddresses",
     )
 )
 """Types that an inventory has in other places. Disks and addresses of Terraform have none."""
@@ -64,12 +69,8 @@ def inventories_in(resources: Sequence[Resource], file: str) -> list[Inventory]:
         if ref is None:
             continue
         settings = (one for one in _of_type(resources, AUTOSCALE) if is_autoscale_of(one, ref))
-        associated = tuple(_associated(resources, arm_id, members))
-        found.append(
-            Inventory(
-                ref, scale_set, members, related, tuple(settings), file, associated=associated
-            )
-        )
+        inventory = Inventory(ref, scale_set, members, related, tuple(settings), file)
+        found.append(replace(inventory, associated=tuple(_associated(resources, inventory))))
     return found
 
 
@@ -95,15 +96,11 @@ def _with_profile_extensions(scale_set: Resource, resources: Sequence[Resource])
     return _with_extensions(scale_set, SETS, resources) if scale_set else {}
 
 
-def _associated(
-    resources: Sequence[Resource], set_id: str, vms: Sequence[Resource]
-) -> Iterator[Resource]:
-    """Yield the resources below a set, its VMs or their interfaces, and those that name one of these."""
-    nics = [nic for vm in vms for nic in entries(vm, "properties.networkProfile.networkInterfaces")]
-    owners = {set_id.lower(), *(text(one, "id").lower() for one in (*vms, *nics))} - {""}
+def _associated(resources: Sequence[Resource], inventory: Inventory) -> Iterator[Resource]:
+    """Yield the resources below a set, its VMs or their parts, and those that name one of these."""
+    owners = {one.lower() for one in inventory.own_ids() if one}
     for resource in resources:
-        kind = text(resource, "type").lower()
-        if kind in _CONVERTED or (kind.startswith("microsoft.network/") and "/providers/" not in kind):  # fmt: skip
+        if text(resource, "type").lower() in _CONVERTED:
             continue
         owner = "/".join(text(resource, "id").lower().split("/")[:9])
         if owners & {owner, *(one.lower() for one in _texts(at(resource, "properties")))}:

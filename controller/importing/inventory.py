@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
@@ -76,6 +76,19 @@ class Inventory:
     def find(self, reference: object) -> Resource:
         """Return the resource that a reference such as ``{"id": ...}`` names; empty if it is not known."""
         return self.related.get(text(reference, "id").lower(), {})
+
+    def own_ids(self) -> Iterator[str]:
+        """Yield the ids of the set and of its VMs with their disks, interfaces and public addresses. Some can be empty."""
+        yield text(self.scale_set, "id") or self.ref.id
+        for vm in self.vms:
+            yield text(vm, "id")
+            storage = at(vm, "properties.storageProfile")
+            for disk in (at(storage, "osDisk"), *entries(storage, "dataDisks")):
+                yield text(disk, "managedDisk.id")
+            for nic in entries(vm, "properties.networkProfile.networkInterfaces"):
+                yield text(nic, "id")
+                for address in entries(self.find(nic), "properties.ipConfigurations"):
+                    yield text(address, "properties.publicIPAddress.id")
 
 
 def set_ref(arm_id: str, location: str = "") -> ScaleSetRef | None:

@@ -28,6 +28,15 @@ OF_ONE_VM = (
     *("virtualMachineScaleSet.id", "availabilitySet.id", "properties.platformFaultDomain"),
 )
 """Names and places, which Evenkeel chooses for each new VM."""
+_ORIGINS = ("createOption", "imageReference", "galleryImageReference", "sourceUniqueId")
+OF_A_DISK = (
+    *("managedBy", "zones", "properties.diskState", "properties.diskSizeBytes"),
+    *("properties.osType", "properties.hyperVGeneration", "properties.purchasePlan"),
+    *("properties.supportedCapabilities", "properties.supportsHibernation"),
+    *("properties.securityProfile", "properties.LastOwnershipUpdateTime"),
+    *(f"properties.creationData.{name}" for name in _ORIGINS),
+)
+"""Whole paths in a managed disk, whose values follow from its image and its VM."""
 DEFAULTS = {
     "singlePlacementGroup": "false",
     "overprovision": "false",
@@ -61,6 +70,8 @@ DEFAULTS = {
     "publicNetworkAccess": "Enabled",
     "burstingEnabled": "false",
     "maxShares": "1",
+    "performancePlus": "false",
+    "logicalSectorSize": "4096",
 }
 """Values that new VMs get in any case."""
 SWITCHED = (

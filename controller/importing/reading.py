@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from controller.core.companions.backup import active
 from controller.core.model.availability import LEAVING, Phase, classify, is_being_stopped
 from controller.core.model.phrases import counted, some
 from controller.core.protection.locks import read_only_lock
 from controller.engine.observe.retries import read_with_retries
+from controller.importing.commented_yaml import quoted
 from controller.importing.fleet_spec import check_suitable
 from controller.importing.inventory import (
     AUTOSCALE,
@@ -27,6 +30,7 @@ from controller.importing.inventory import (
 from controller.importing.old_sets import any_set_ref, is_old, set_id
 from controller.importing.vm_template import profile_as_vm
 from providers.base import Provider, balancer_of
+from providers.companions import VAULTS
 from providers.errors import Conflict, Forbidden, NotFound, Rejected, Transient
 from providers.migration import is_availability_set
 
@@ -36,8 +40,11 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import Clock
     from controller.importing.inventory import Resource
     from providers.base import Document, ScaleSetRef, ScaleSetSnapshot
+    from providers.companions import BackupItem, Vault
+    from providers.errors import ProviderError
 
 _AT_ONCE = 16
+_REFUSED = (Forbidden, Conflict, NotFound, Rejected)
 _WHY_NOT = {
     Phase.DELETING: "Azure is deleting them",
     Phase.EVICTED: "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them",
@@ -57,6 +64,10 @@ class ResourceReader(Provider, Protocol):
 
     async def resource_list(self, path: str) -> Sequence[Document]:
         """Read a whole list."""
+        ...
+
+    async def vault(self, ref: ScaleSetRef, vault: str) -> Vault:
+        """List the VMs in a backup vault."""
         ...
 
 
@@ -112,7 +123,7 @@ class Reader:
         warnings += (*_not_running(snapshot), *_read_only(ref, snapshot))
         not_adopted = dict(_not_adopted(snapshot))
         found = Inventory(ref, scale_set, vms, related, autoscale, "", not_adopted, warnings)
-        return await self._with_rules(found)
+        return await self._with_backups(await self._with_rules(found))
 
     async def _old_set(self, ref: ScaleSetRef, old: Resource, kind: str) -> Inventory:
         """An availability set names its VMs. A Uniform scale set has a VM profile, which describes them."""
@@ -120,9 +131,8 @@ class Reader:
         vms = await self._read_extensions(await self._all(ids, {"$expand": "userData"}))
         related = await self._related([*vms, profile_as_vm(old) or {}])
         autoscale, warnings = await self._autoscale(ref) if kind == SETS else ((), ())
-        return await self._with_rules(
-            Inventory(ref, old, vms, related, autoscale, warnings=warnings)
-        )
+        found = Inventory(ref, old, vms, related, autoscale, warnings=warnings)
+        return await self._with_backups(await self._with_rules(found))
 
     async def _with_rules(self, inventory: Inventory) -> Inventory:
         """Add the associations of a set and its VMs with data collection rules."""
@@ -132,10 +142,30 @@ class Reader:
         try:
             for start in range(0, len(paths), _AT_ONCE):
                 lists += await asyncio.gather(*map(self._list, paths[start : start + _AT_ONCE]))
-        except (Forbidden, Conflict, NotFound, Rejected) as error:
+        except _REFUSED as error:
             warning = f"The data collection rules of the VMs could not be read ({error.code}). List them in `dataCollectionRules`"
             return replace(inventory, warnings=(*inventory.warnings, warning))
         return replace(inventory, associated=tuple(one for found in lists for one in found))
+
+    async def _with_backups(self, inventory: Inventory) -> Inventory:
+        """Add the backups that are being made of the VMs. Only a vault in their subscription and region can have them."""
+        ref, vms = inventory.ref, {text(vm, "id").lower() for vm in inventory.vms}
+        found, warnings = list(inventory.associated), list(inventory.warnings)
+        try:
+            vaults = await self._list(f"/subscriptions/{ref.subscription}/providers/{VAULTS}")
+        except _REFUSED as error:
+            vaults, warnings = (), [*warnings, _unread_backups("the vaults", error)]
+        for one in vaults:
+            if "".join(text(one, "location").split()).lower() != ref.location:
+                continue
+            read = partial(self.provider.vault, ref, text(one, "id"))
+            try:
+                items = active(await read_with_retries(read, self.clock))
+            except _REFUSED as error:
+                warnings.append(_unread_backups(f"the vault {quoted(text(one, 'name'))}", error))
+                continue
+            found += (_protected_item(item) for item in items if item.vm.lower() in vms)
+        return replace(inventory, associated=tuple(found), warnings=tuple(warnings))
 
     async def _members(self, ref: ScaleSetRef) -> ScaleSetSnapshot:
         """List the VMs in two ways, because each list can be outdated."""
@@ -229,6 +259,15 @@ class Reader:
 
     async def _list(self, path: str) -> Sequence[Document]:
         return await read_with_retries(lambda: self.provider.resource_list(path), self.clock)
+
+
+def _unread_backups(what: str, error: ProviderError) -> str:
+    return f"Azure did not show {what} ({error.code}). If these VMs are backed up there, add `backup` for new ones"
+
+
+def _protected_item(item: BackupItem) -> Resource:
+    model = {"sourceResourceId": item.vm, "policyId": item.policy}
+    return {"type": "protectedItems", "name": item.vm.rpartition("/")[2], "properties": model}
 
 
 def _check_capacity(scale_set: Resource, snapshot: ScaleSetSnapshot) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.importing.commented_yaml import visible
 from controller.importing.hcl import Block, Code, block
-from controller.importing.inventory import at, entries, text
+from controller.importing.inventory import text
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -31,7 +31,7 @@ _COMMANDS = """\
 
 def addresses_of(inventory: Inventory, resources: Mapping[str, Resource]) -> dict[str, bool]:
     """Return whether each resource is the scale set, one of its VMs or a part of them. Both are by address."""
-    own = {one.lower() for one in _own_ids(inventory) if one}
+    own = {one.lower() for one in inventory.own_ids() if one}
 
     def is_part(attributes: Resource) -> bool:
         # The id of an extension or an association begins with that of its parent.
@@ -41,19 +41,6 @@ def addresses_of(inventory: Inventory, resources: Mapping[str, Resource]) -> dic
         return any(one.lower() in own for one in (*parents, *owners))
 
     return {address: is_part(attributes) for address, attributes in resources.items()}
-
-
-def _own_ids(inventory: Inventory) -> Iterator[str]:
-    yield inventory.ref.id
-    for vm in inventory.vms:
-        yield text(vm, "id")
-        storage = at(vm, "properties.storageProfile")
-        for disk in (at(storage, "osDisk"), *entries(storage, "dataDisks")):
-            yield text(disk, "managedDisk.id")
-        for nic in entries(vm, "properties.networkProfile.networkInterfaces"):
-            yield text(nic, "id")
-            for address in entries(inventory.find(nic), "properties.ipConfigurations"):
-                yield text(address, "properties.publicIPAddress.id")
 
 
 def removed_blocks(inventories: Iterable[Inventory]) -> str:

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 _OPTIONAL = frozenset({"template", "tags", "placement", "spot"})
 """Sections of which fields may be left out. They apply only to new VMs."""
+_ASSOCIATIONS = frozenset({"backup", "dataCollectionRules"})
+"""Sections that may be left out as a whole."""
 _NEEDED = frozenset({"sshPublicKeys", "dataDisks", "network", "nics", "identity", "extensions"})
 """Fields of a template without a part of which new VMs may not work."""
 _REQUIRED = frozenset({"image", "subnet"})
@@ -105,10 +107,13 @@ def _allow(draft: Draft, error: Diagnostic) -> bool:
 def _leave_out(draft: Draft, path: Path, error: Diagnostic) -> bool:
     if path == ("spec", "tags") and draft.spec["tags"]:
         path = (*path, next(reversed(draft.spec["tags"])))
+    is_association = len(path) > 1 and path[1] in _ASSOCIATIONS
+    path = path[:2] if is_association else path
     inner = path[3:] if path[1:2] == ("pools",) else path[1:]
     is_size = inner[:1] == ("sizes",) and len(inner) == 2
     is_optional = len(inner) > 1 and inner[0] in _OPTIONAL and inner[1:] != ("network",)
-    if not (is_size or is_optional) or (inner[0] == "template" and _REQUIRED & set(inner[1:3])):
+    is_required = inner[:1] == ("template",) and not _REQUIRED.isdisjoint(inner[1:3])
+    if is_required or not (is_size or is_optional or is_association):
         return False
     parent: Any = draft.document
     for step in path[:-1]:

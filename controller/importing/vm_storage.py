@@ -6,20 +6,13 @@ from typing import TYPE_CHECKING
 
 from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import mapping, present, text, unless
+from controller.importing.left_over import OF_A_DISK
 
 if TYPE_CHECKING:
     from controller.importing.inventory import Fields, Inventory, Resource
     from controller.importing.source import Source
 
 _IMAGE_IDS = ("id", "sharedGalleryImageId", "communityGalleryImageId")
-_FROM_THE_VM = (
-    *("managedBy", "zones", "properties.diskState", "properties.diskSizeBytes"),
-    *("properties.creationData", "properties.osType", "properties.hyperVGeneration"),
-    *("properties.supportedCapabilities", "properties.supportsHibernation"),
-    *("properties.securityProfile", "properties.purchasePlan"),
-    "properties.LastOwnershipUpdateTime",
-)
-"""Properties of a managed disk that follow from its image and its VM."""
 _SPEED = ("diskIOPSReadWrite", "diskMBpsReadWrite", "diskIOPSReadOnly", "diskMBpsReadOnly")
 _ADJUSTABLE = frozenset({"premiumv2_lrs", "ultrassd_lrs"})
 """Types of disks whose speed does not follow from their size."""
@@ -65,6 +58,8 @@ def data_disks(storage: Source, vm: Resource, inventory: Inventory) -> list[Fiel
         if creation is None and option != "empty":
             words = f"LUN {lun} is an existing disk that was attached; new VMs get an empty one"
             disk["createOption"].report("dataDisks", words)
+        if source:
+            disk.skip("managedDisk.properties.creationData.sourceResourceId")
         fields = _disk(disk, vm, inventory, "None")
         found.append(present(lun=lun, **fields, createOption=creation, sourceResourceId=source))
     return found
@@ -105,7 +100,7 @@ def _disk(disk: Source, vm: Resource, inventory: Inventory, caching: str) -> Fie
 
 def _take_implied(stored: Source, kind: str, size: int) -> None:
     """Take the properties of a managed disk that a new one of this type and size gets, too."""
-    stored.skip(*_FROM_THE_VM)
+    stored.skip(*OF_A_DISK)
     if kind.lower() not in _ADJUSTABLE:
         stored.skip(*(f"properties.{name}" for name in _SPEED))
     usual = next((tier for power, tier in enumerate(_TIERS, start=2) if size <= 2**power), "")

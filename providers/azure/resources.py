@@ -31,8 +31,9 @@ _VERSIONS = {
     "microsoft.compute/disks": "2023-04-02",
     "microsoft.compute/": COMPUTE_API,
     "microsoft.network/": NETWORK_API,
-    "microsoft.insights/datacollectionruleassociations": "2024-03-11",
+    "microsoft.insights/datacollectionruleassociations": "2023-03-11",
     "microsoft.insights/": "2022-10-01",
+    "microsoft.recoveryservices/": "2024-04-01",
 }
 """The api-version by the start of a resource's type. The first match applies."""
 

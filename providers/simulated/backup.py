@@ -32,6 +32,12 @@ def items(world: World, vault: str) -> list[BackupItem]:
     return [one for one in found if one]
 
 
+def vaults(world: World) -> list[str]:
+    """Return the ids of the vaults that have items, in lower case."""
+    parts = (key.partition(f"{_ITEMS}/;") for key in world.documents)
+    return sorted({vault for vault, is_item, _ in parts if is_item})
+
+
 def is_immutable(world: World, vault: str) -> bool:
     """Whether the scenario makes a vault immutable."""
     return any(companion_faults.is_named(name, vault) for name in world.scenario.immutable_vaults)

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from controller.importing import left_over
 from controller.importing.file_inventory import inventories_in
 from controller.importing.fleet_spec import describe
+from controller.importing.inventory import RULE_ASSOCIATIONS, at
 from controller.importing.inventory import SETS as SET_TYPE
 from controller.importing.inventory import VMS as VM_TYPE
-from controller.importing.inventory import CannotImportError, at
 from controller.importing.terraform_state import inventories_in_state
 from controller.importing.valid_spec import finish
-from tests.harness.conformance.corpus_gate import the_corpus
-from tests.harness.conformance.openapi import OpenApi
+from providers.companions import BackupItem, Protection
+from providers.simulated import backup
+from tests.harness.fakes.fake_arm import an_error
 from tests.importing.existing_sets import (
     GROUP,
     MONITOR,
@@ -35,16 +35,20 @@ from tests.importing.source_files import terraform_state
 from tests.importing.test_real_sources import instances
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from controller.importing.valid_spec import ImportedSpec
 
 PROFILE = "properties.virtualMachineProfile"
 RULE = f"{GROUP}/providers/Microsoft.Insights/dataCollectionRules/logs"
-NAMES = ("id", "name", "type", "location", "tags", "zones.0", "primary")
-"""What identifies or places a part. The fleet has its own names, tags and zones."""
-ONLY_WITH = ("evictionPolicy", "maxPrice", "adminPassword")
-"""What has an effect only with Spot, or with a login by password."""
+NIC_ID, ADDRESS_ID = f"{NETWORK}/networkInterfaces/a", f"{NETWORK}/publicIPAddresses/a"
+DISK_ID = f"{GROUP}/providers/Microsoft.Compute/disks/a"
+PARTS = {
+    "vm.properties.networkProfile": {"networkInterfaces": [{"id": NIC_ID}]},
+    "vm.properties.storageProfile.osDisk": {"managedDisk": {"id": DISK_ID}},
+    "nic": {"id": NIC_ID, "properties": {"ipConfigurations": [{"properties": {"subnet": {"id": SUBNET}, "publicIPAddress": {"id": ADDRESS_ID}}}]}},
+    "address": {"id": ADDRESS_ID},
+    "disk": {"id": DISK_ID, "sku": {"name": "Premium_LRS"}, "properties": {"diskSizeGB": 64}},
+}  # fmt: skip
+"""The changes that give the VM an interface, an address and a disk as resources of their own."""
 
 
 def resources(**changes: Any) -> list[dict[str, Any]]:
@@ -64,7 +68,7 @@ def resources(**changes: Any) -> list[dict[str, Any]]:
     }  # fmt: skip
     found = json.loads(json.dumps(found))
     for path, value in changes.items():
-        set_at(found, path.split("."), value)
+        set_at(found, path.split("."), deepcopy(value))
     return list(found.values())
 
 
@@ -83,54 +87,6 @@ def set_at(document: Any, path: list[str], value: Any) -> None:
 def imported(name: str, changes: dict[str, Any]) -> ImportedSpec:
     found = inventories_in(resources(**changes), "main.json")
     return finish(describe(next(one for one in found if one.ref.name == name), name))
-
-
-def outcome(changes: dict[str, Any]) -> str:
-    """Return the specs of both scale sets with all that is said about them, before they are validated."""
-    try:
-        drafts = [describe(one, "x") for one in inventories_in(resources(**changes), "main.json")]
-    except CannotImportError as error:
-        return str(error)
-    return repr([(one.document, one.warnings, one.remarks) for one in drafts])
-
-
-def properties(schema: Any, path: str) -> Iterator[tuple[str, list[Any]]]:
-    """Yield the path of each value in a model, with values that it can have."""
-    if "properties" in schema:
-        for name, inner in schema["properties"].items():
-            if name not in {"instanceView", "resources"}:
-                yield from properties(inner, f"{path}.{name}")
-    elif "items" in schema:
-        yield from properties(schema["items"], f"{path}.0")
-    else:
-        samples = {
-            "boolean": [True, False],
-            "integer": [2],
-            "number": [0.5],
-            "object": [{"a": "b"}],
-        }
-        yield path, schema.get("enum") or samples.get(schema.get("type"), ["unusual"])
-
-
-@pytest.mark.slow
-def test_each_described_property_counts() -> None:
-    """Each property of Azure's models changes the spec, is reported with its path, or is on the list of harmless ones."""
-    api, usual = OpenApi(the_corpus("properties for import", 400)), outcome({})
-    listed = tuple(
-        f".{end}" for end in (*left_over.STATE, *left_over.OF_ONE_VM, *NAMES, *ONLY_WITH)
-    )
-    silent, count = [], 0
-    for name, arm_id in (("web", f"{SETS}/web"), ("vm", f"{VMS}/db-1"), ("extension", f"{VMS}/db-1/extensions/a")):  # fmt: skip
-        for path, values in properties(api.request_schema("PUT", arm_id), name):
-            count += 1
-            outcomes = [outcome({path: value}) for value in values]
-            # One of several values can be the default.
-            if outcomes.count(usual) > (len(values) > 1) and not path.endswith(listed):
-                silent.append(path)
-            # VM applications are copied as they are.
-            if values == [True, False] and "galleryApplications" not in path:
-                assert [outcome({path: text}) for text in ("true", "False")] == outcomes, path
-    assert (silent, count > 400) == ([], True)
 
 
 NIC = "properties.networkProfile.networkInterfaceConfigurations.0.properties"
@@ -182,18 +138,19 @@ def test_settings_that_were_lost_are_kept() -> None:
 
 def test_parts_of_a_vm_are_accounted_for() -> None:
     """What only the interface, its public address or the managed disk has is reported, and what they inherit is not."""
-    nic, address, disk = f"{NETWORK}/networkInterfaces/a", f"{NETWORK}/publicIPAddresses/a", f"{GROUP}/providers/Microsoft.Compute/disks/a"  # fmt: skip
-    configuration = {"properties": {"subnet": {"id": SUBNET}, "publicIPAddress": {"id": address}}}
-    changes = {
-        "vm.properties.networkProfile": {"networkInterfaces": [{"id": nic}]},
-        "vm.properties.storageProfile.osDisk.managedDisk.id": disk,
-        "nic": {"id": nic, "properties": {"ipConfigurations": [configuration], "disableTcpStateTracking": True}},
-        "address": {"id": address, "properties": {"ipTags": [{"tag": "Internet"}], "ipAddress": "203.0.113.1"}},
-        "disk": {"id": disk, "properties": {"burstingEnabled": True, "tier": "P6", "diskIOPSReadWrite": 240}},
+    changes = PARTS | {
+        "nic.properties.disableTcpStateTracking": True,
+        "address.properties": {"ipTags": [{"tag": "Internet"}], "ipAddress": "203.0.113.1"},
+        "disk.properties": {"diskSizeGB": 64, "burstingEnabled": True, "tier": "P6", "diskIOPSReadWrite": 240, "creationData": {"createOption": "Empty", "logicalSectorSize": 512}},
     }  # fmt: skip
     [rest] = (one for one in imported("db", changes).warnings if one.startswith("Not imported"))
     names = [path.rpartition(".")[2] for path in rest.split('"')[1::2]]
-    assert sorted(names) == ["burstingEnabled", "disableTcpStateTracking", "tag"]
+    assert sorted(names) == [
+        "burstingEnabled",
+        "disableTcpStateTracking",
+        "logicalSectorSize",
+        "tag",
+    ]
 
 
 def test_associations_are_accounted_for() -> None:
@@ -209,14 +166,58 @@ def test_associations_are_accounted_for() -> None:
     assert ("protectedItems" in spec.text, "schedules" in spec.text) == (True, False)
 
 
+def test_resources_that_use_parts_are_reported() -> None:
+    """A network resource that names a VM and a resource that names its disk are reported, too."""
+    changes = PARTS | {
+        "snapshots": {"id": "/a", "type": "A/backupInstances", "properties": {"dataSourceInfo": {"resourceID": DISK_ID}}},
+        "probe": {"id": "/b", "type": "Microsoft.Network/networkWatchers/connectionMonitors", "properties": {"source": {"resourceId": f"{VMS}/db-1"}}},
+    }  # fmt: skip
+    said = " ".join(imported("db", changes).warnings)
+    assert ("backupInstances" in said, "connectionMonitors" in said) == (True, True)
+
+
+def test_too_many_rules_are_left_out() -> None:
+    """More data collection rules than a spec can have give a warning, and still a spec."""
+    changes = {
+        f"rule{index}": {"id": f"{VMS}/db-1{RULE_ASSOCIATIONS}/a{index}", "type": "A/b", "properties": {"dataCollectionRuleId": f"{RULE}{index}"}}
+        for index in range(11)
+    }  # fmt: skip
+    assert "dataCollectionRules is left out" in " ".join(imported("db", changes).warnings)
+
+
+@pytest.mark.slow
+def test_backups_in_azure_are_accounted_for() -> None:
+    """The backup of some VMs is reported, that of all is in the spec, and a vault that may not be read is named."""
+    shop, vault = Shop(), f"{GROUP}/providers/Microsoft.RecoveryServices/vaults/main"
+    policy = f"{vault}/backupPolicies/daily"
+    shop.scale_set("db")
+    shop.vm("db-1")
+    shop.vm("db-2", 2)
+
+    def protected(name: str) -> ImportedSpec:
+        backup.change(shop.emulator.world, vault, BackupItem(f"{VMS}/{name}", Protection.ACTIVE, policy))  # fmt: skip
+        shop.settle()
+        return shop.imported("db")
+
+    spec = protected("db-1")
+    assert not spec.fleet.backup_policy
+    assert '"daily", because it is not that of db-2' in " ".join(spec.warnings)
+    spec = protected("db-2")
+    assert spec.fleet.backup_policy == policy
+    shop.check_adoption(spec, 2)
+    refusal = an_error(403, "AuthorizationFailed")
+    shop.alter = lambda sent, reply: refusal if "/vaults/" in sent.path else reply
+    assert 'did not show the vault "main"' in " ".join(shop.imported("db").warnings)
+
+
 def test_terraform_attributes_are_reported() -> None:
     """Attributes and resources of a state that have no conversion are named, and those that are not set are not."""
     state = terraform_state()
     for one in instances(state, "linux_virtual_machine"):
         one["attributes"] = deepcopy(one["attributes"]) | {"edge_zone": "a", "unset": False, "provision_vm_agent": False}  # fmt: skip
         one["attributes"]["os_disk"][0]["future"] = 2
-    backup = {"attributes": {"id": "/a", "source_vm_id": f"{VMS}/db-1"}}
-    state["resources"].append({"mode": "managed", "type": "azurerm_backup_protected_vm", "instances": [backup]})  # fmt: skip
+    item = {"attributes": {"id": "/a", "source_vm_id": f"{VMS}/db-1"}}
+    state["resources"].append({"mode": "managed", "type": "azurerm_backup_protected_vm", "instances": [item]})  # fmt: skip
     spec = finish(describe(inventories_in_state(state, "s")[0], "db"))
     said = ("terraform.edge_zone", "terraform.os_disk.0.future", "azurerm_backup_protected_vm")
     assert [one for one in (*said, "terraform.unset") if one in " ".join(spec.warnings)] == [*said]

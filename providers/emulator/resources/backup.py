@@ -28,18 +28,14 @@ def get_vault(emulator: Emulator, request: Request) -> Reply:
     """Show a vault."""
     vault = _vault(request)
     companion_faults.check_read(emulator.world, vault)
-    state = "Unlocked" if backup.is_immutable(emulator.world, vault) else "Disabled"
-    settings = {"immutabilitySettings": {"state": state}}
-    return Reply(
-        200,
-        {
-            "id": vault,
-            "name": request.params["vault"],
-            "type": VAULTS,
-            "location": emulator.settings.location,
-            "properties": {"provisioningState": "Succeeded", "securitySettings": settings},
-        },
-    )
+    return Reply(200, _vault_document(emulator, vault))
+
+
+def list_vaults(emulator: Emulator, request: Request) -> Reply:
+    """List the vaults of a subscription that have items."""
+    start = f"/subscriptions/{request.params['subscription']}/".lower()
+    found = [one for one in backup.vaults(emulator.world) if one.startswith(start)]
+    return paged(emulator, request, found, lambda vault: _vault_document(emulator, vault))
 
 
 def list_items(emulator: Emulator, request: Request) -> Reply:
@@ -109,6 +105,18 @@ def _vault(request: Request) -> str:
     return f"{ref_in(request).resource_group_id}/providers/{VAULTS}/{request.params['vault']}"
 
 
+def _vault_document(emulator: Emulator, vault: str) -> dict[str, object]:
+    state = "Unlocked" if backup.is_immutable(emulator.world, vault) else "Disabled"
+    settings = {"immutabilitySettings": {"state": state}}
+    return {
+        "id": vault,
+        "name": segments(vault)[-1],
+        "type": VAULTS,
+        "location": emulator.settings.location,
+        "properties": {"provisioningState": "Succeeded", "securitySettings": settings},
+    }
+
+
 def _path(vault: str, vm: str) -> str:
     name = f"iaasvmcontainerv2;{segments(vm)[3]};{segments(vm)[-1]}"
     return f"{vault}/{_CONTAINERS}/IaasVMContainer;{name}/protectedItems/VM;{name}"
@@ -134,6 +142,7 @@ def _document(vault: str, item: BackupItem) -> dict[str, object]:
 
 
 ROUTES = (
+    Route("GET", f"/subscriptions/{{subscription}}/providers/{VAULTS}", list_vaults),
     Route("GET", _VAULT, get_vault),
     Route("GET", f"{_VAULT}/backupProtectedItems", list_items),
     Route("GET", f"{_VAULT}/backupJobs", list_jobs),

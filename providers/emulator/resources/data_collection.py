@@ -19,8 +19,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.messages import Request
 
 _GROUP = "/subscriptions/{subscription}/resourceGroups/{group}/providers"
-_OF_VM = f"{_GROUP}/Microsoft.Compute/virtualMachines/{{vm}}{INFIX}"
-_ASSOCIATION = f"{_OF_VM}{{association}}"
+_ASSOCIATION = f"{_GROUP}/Microsoft.Compute/virtualMachines/{{vm}}{INFIX}{{association}}"
 
 RULE_ASSOCIATIONS_ACTION = f"{RULES}/associations/read"
 """The permission that the path of a rule's list implies. It is not known whether Azure has it."""
@@ -32,14 +31,6 @@ def list_associations(emulator: Emulator, request: Request) -> Reply:
     found = data_collection.associations(emulator.world, rule)
     ids = [f"{one.vm}{INFIX}{one.name}" for one in found]
     return paged(emulator, request, ids, lambda one: _document(one, rule))
-
-
-def list_of_vm(emulator: Emulator, request: Request) -> Reply:
-    """List the associations of a VM."""
-    prefix = f"{ref_in(request).instance_id(request.params['vm'])}{INFIX}".lower()
-    documents = emulator.world.documents
-    ids = sorted(key for key in documents if key.startswith(prefix))
-    return paged(emulator, request, ids, lambda one: _document(one, str(documents[one]["rule"])))
 
 
 def list_of_resource(emulator: Emulator, request: Request) -> Reply:
@@ -85,7 +76,6 @@ def _document(association: str, rule: str) -> dict[str, object]:
 
 ROUTES = (
     Route("GET", f"{_GROUP}/{RULES}/{{rule}}/associations", list_associations),
-    Route("GET", _OF_VM, list_of_vm),
     Route(
         "GET", f"{_GROUP}/Microsoft.Compute/{{kind}}/{{name}}{INFIX.rstrip('/')}", list_of_resource
     ),

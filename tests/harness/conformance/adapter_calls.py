@@ -15,6 +15,7 @@ from controller.engine.selftest import questions
 from controller.engine.selftest.cleanup import clean_up
 from controller.engine.selftest.resources import Resources
 from controller.engine.selftest.scratch import PROXIMITY_GROUP, WEB, Scratch, SelftestError
+from controller.importing.inventory import RULE_ASSOCIATIONS
 from providers.azure.http.pipeline import Connection, ConnectionOptions, Endpoint
 from providers.azure.http.rate_limits import Rates
 from providers.azure.reading import Reader
@@ -31,7 +32,7 @@ from providers.base import (
     TagChange,
     TrafficChange,
 )
-from providers.companions import Associate, Dissociate, Protect, Protection, StopProtection
+from providers.companions import VAULTS, Associate, Dissociate, Protect, Protection, StopProtection
 from providers.migration import OldVmAction, OldVmChange
 from providers.monitoring import Aggregation, MetricQuestion
 from providers.operations import Reimage
@@ -201,6 +202,8 @@ async def _reads(cloud: EmulatedCloud) -> None:
         provider.resources([f"{REF.instance_id(vm(1))}/extensions/a"], {}),
         provider.resources([REF.instance_id(vm(1))], {"$expand": "userData"}),
         provider.resource_list(f"{REF.id}/virtualMachines"),
+        provider.resource_list(f"{REF.id}{RULE_ASSOCIATIONS}"),
+        provider.resource_list(f"/subscriptions/{SUBSCRIPTION}/providers/{VAULTS}"),
     ):
         await attempt(call)
     options = ConnectionOptions(Rates(cloud.region.clock), cloud.region.clock)

@@ -105,10 +105,8 @@ class OpenApi:
             self._errors[key] = {text for error in errors for text in _messages(error)}
         return set(self._errors[key])
 
-    def request_schema(self, method: str, path: str) -> dict[str, Any]:
+    def request_schema(self, described: Described) -> dict[str, Any]:
         """Return the schema of the body of a request, with all references resolved."""
-        described = self.find(method, path)
-        assert described is not None, path
         [body] = self.parameters(described, "body").values()
         return self._schema(described.file, body["schema"])
 
