@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import out_of_service
+from controller.core.model import tag_values, unavailable_offerings
 from controller.core.model.availability import (
     LEAVING,
     AvailabilitySource,
@@ -26,6 +28,7 @@ from controller.core.model.phrases import counted, some
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
+from controller.core.model.tags import UNAVAILABLE_SIZES
 from controller.core.rollout import rollout_notes
 from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
@@ -66,6 +69,8 @@ _BEHIND_OTHERS = frozenset(
     }
 )
 """Waits that end only when the work on another VM does."""
+
+_REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD})
 
 _NEEDS_PERSON = {
     Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
@@ -146,10 +151,11 @@ def find_mismatches(
         *_migration(plan),
         *_numbers(existing, observed, running, plan),
         *_needing_person(observed, plan),
-        *_unhealthy(plan),
+        *_unhealthy(plan, observed.observed_at),
         *_unadmitted(observed, plan),
         *_left_to_person(observed, plan),
         *_without_progress(observed, plan),
+        *_long_without_capacity(observed, plan, running),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
@@ -246,6 +252,22 @@ def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
             break
     if wait := plan.lasting_wait:
         yield Mismatch(wait.reason.value, wait.detail, lasting=True, stalls=True)
+
+
+def _long_without_capacity(observed: Observed, plan: Plan, running: Running) -> Iterator[Mismatch]:
+    """VMs are missing, and Azure has refused them so often that a person should look. Evenkeel keeps trying."""
+    is_short = len(running.certain) + len(running.unconfirmed) < plan.desired
+    is_trying = plan.creating or plan.creates
+    if not (is_short and (is_trying or any(found.reason in _REFUSED for found in plan.obstacles))):
+        return
+    recorded = tag_values.read(observed, UNAVAILABLE_SIZES)
+    for refusal in unavailable_offerings.decode(recorded, observed.observed_at):
+        is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
+        if is_old and unavailable_offerings.is_for_capacity(refusal.code):
+            place = unavailable_offerings.describe(refusal.zone)
+            words = f"Azure has refused {refusal.size} {refusal.failures} times in {place}"
+            yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)
+            return
 
 
 def _stall_of(work: Disruption, waits: Blocked, now: datetime) -> Mismatch:
@@ -348,8 +370,8 @@ def _needing_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
             yield Mismatch(reason, f"{some(names)} {words}", lasting=True)
 
 
-def _unhealthy(plan: Plan) -> Iterator[Mismatch]:
-    """Unhealthy VMs that are kept. They may recover without a person."""
+def _unhealthy(plan: Plan, now: datetime) -> Iterator[Mismatch]:
+    """Unhealthy VMs that are kept. They may recover without a person, but one that has not for long stalls its fleet."""
     given_up = {
         one.instance for one in plan.disruptions if one.needs_person and one.stage is Stage.RESTING
     }
@@ -360,7 +382,11 @@ def _unhealthy(plan: Plan) -> Iterator[Mismatch]:
     ]
     if plan.desired and names:
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} unhealthy"
-        yield Mismatch("InstancesUnhealthy", words)
+        handled = {work.instance for work in plan.disruptions if _is_automatic(work)}
+        times = (plan.not_available[name].since for name in names if name not in handled)
+        is_overdue = any(since and now - since >= PROGRESS_DEADLINE for since in times)
+        is_idle = not (is_changing(plan) and will_change(plan))
+        yield Mismatch("InstancesUnhealthy", words, stalls=is_overdue and is_idle)
 
 
 def _migration(plan: Plan) -> Iterator[Mismatch]:

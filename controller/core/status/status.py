@@ -202,7 +202,8 @@ def _ready(fleet: Fleet, plan: Plan, running: Running, mismatches: Sequence[Mism
 
 
 def _migrating(plan: Plan, stalled: Condition) -> Condition | None:
-    if not (plan.migration and plan.migration.is_running) or stalled.reason != "Moving":
+    is_running = plan.migration and plan.migration.is_running and stalled.reason == "Moving"
+    if not (plan.migration and (is_running or plan.is_migrating)):
         return None
     return Condition("Reconciling", ConditionStatus.TRUE, MIGRATING, plan.migration.message)
 

@@ -292,3 +292,31 @@ def test_wait_for_a_promise() -> None:
     web.edit(image=NEW)
     web.until(lambda: web.stalled, minutes=90)
     assert (web.stalled, "placement.exclude" in web.said) == ("Promise", True)
+
+
+def test_vm_that_stays_dead_stalls() -> None:
+    """Without repair, an unhealthy VM gets ten minutes to recover; then the fleet is stalled until it does."""
+    web = RunningFleet()
+    web.region.make_unhealthy(vm(1), seconds=20 * 60)
+    web.run(8)
+    assert web.stalled is None
+    web.run(6)
+    assert web.stalled == "InstancesUnhealthy"
+    web.converge(15)
+    assert web.stalled is None
+
+
+def test_region_that_stays_full_stalls() -> None:
+    """A fleet whose missing VM Azure keeps refusing is stalled through the attempts, which go on until one succeeds."""
+    web = RunningFleet(sizes=["Standard_D2s_v5"])
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(replicas=len(web.vms) + 1)
+    web.run(3)
+    assert web.stalled is None
+    web.until(lambda: web.stalled == "NoCapacity", minutes=40)
+    attempts = len(web.sent("create"))
+    while len(web.sent("create")) < attempts + 2:
+        web.run(2)
+        assert web.stalled == "NoCapacity", web.transcript()
+    web.scenario(capacity=())
+    web.converge(90)

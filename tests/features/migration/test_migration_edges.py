@@ -299,3 +299,13 @@ def test_drained_vm_fails_no_probe() -> None:
     fleet.run(25)
     assert f"{vm(1)} is drained" in fleet.said
     assert "check the probe" not in fleet.said
+
+
+def test_stopped_migration_reports_its_last_work() -> None:
+    """While an old VM is still being deallocated, the fleet is reconciling, also if the migration cannot go on."""
+    fleet = MigratingFleet(4)
+    fleet.until(lambda: fleet.old_requests)
+    fleet.edit(migration="Paused")
+    report = fleet.one_pass()
+    assert report.status is not None
+    assert (report.in_flight, report.status.summary) == (True, "Reconciling")
