@@ -38,9 +38,13 @@ async def read_waves(context: PassContext, observation: FleetObservation) -> Fle
     waves, others = context.services.waves, context.others
     if waves is None:
         return observation
-    fleets = others.fleets if others else tuple
-    observed = await waves.add_to(observation.fleet, observation.observed, fleets)
+    fleets, limited = (others.fleets, others.limited) if others else (tuple, _unlimited)
+    observed = await waves.add_to(observation.fleet, observation.observed, fleets, limited)
     return replace(observation, observed=observed)
+
+
+def _unlimited(provider: Provider, _key: str) -> Provider:
+    return provider
 
 
 class Planned(Protocol):
@@ -75,9 +79,16 @@ class WaveReader:
     _locks: dict[asyncio.AbstractEventLoop, asyncio.Lock] = field(default_factory=dict)
 
     async def add_to(
-        self, fleet: Fleet, observed: Observed, planned: Callable[[], Iterable[Planned]]
+        self,
+        fleet: Fleet,
+        observed: Observed,
+        planned: Callable[[], Iterable[Planned]],
+        limited: Callable[[Provider, str], Provider] = _unlimited,
     ) -> Observed:
-        """Add the waves to an observation, and the other fleets if this one waits or was edited. Raises nothing."""
+        """Add the waves to an observation, and the other fleets if this one waits or was edited. Raises nothing.
+
+        ``limited`` returns the provider for the fleet with a key, which respects its ``Retry-After`` times.
+        """
         if not takes_part(fleet):
             return observed
         waits = tag_values.read(observed, WAVE).startswith(Status.WAITING)
@@ -94,11 +105,13 @@ class WaveReader:
                     replace(one.fleet, is_frozen=True) if one.is_frozen else one.fleet
                     for one in planned()
                 )
-                known = await self._read((fleet, *self.loaded(), *specs))
+                known = await self._read((fleet, *self.loaded(), *specs), limited)
                 self._overview, self._source = known, planned
         return replace(observed, waves=Waves(self.policy, known))
 
-    async def _read(self, known: Iterable[Fleet]) -> Overview:
+    async def _read(
+        self, known: Iterable[Fleet], limited: Callable[[Provider, str], Provider]
+    ) -> Overview:
         started, invalid = self.clock.now, tuple(self.invalid())
         fleets = [
             one for one in {one.ref.id.lower(): one for one in known}.values() if takes_part(one)
@@ -110,7 +123,7 @@ class WaveReader:
             if (found := listed.get(fleet.ref.id.lower())) is not None:
                 return lower_case(found)
             async with gate:
-                return await self._by_name(fleet)
+                return await _read_tags(limited(self.provider, fleet.ref.id.lower()), fleet)
 
         found: Sequence[Mapping[str, str] | None] = await asyncio.gather(*map(tags_of, fleets))
         return build_overview(self.policy, zip(fleets, found, strict=True), started, invalid)
@@ -128,10 +141,11 @@ class WaveReader:
             found |= {ref.id.lower(): tags for ref, tags in listed.items()}
         return found
 
-    async def _by_name(self, fleet: Fleet) -> Mapping[str, str] | None:
-        try:
-            async with asyncio.timeout(READ_SECONDS):
-                scale_set = (await self.provider.observe(fleet.ref, ())).scale_set
-        except (ProviderError, TimeoutError):
-            return None
-        return lower_case(scale_set.tags) if scale_set else {}
+
+async def _read_tags(provider: Provider, fleet: Fleet) -> Mapping[str, str] | None:
+    try:
+        async with asyncio.timeout(READ_SECONDS):
+            scale_set = (await provider.observe(fleet.ref, ())).scale_set
+    except (ProviderError, TimeoutError):
+        return None
+    return lower_case(scale_set.tags) if scale_set else {}
