@@ -117,7 +117,7 @@ bicep:
 	done
 
 simulate: $(STAMP) ## run random simulations with faults: SEEDS=1000
-	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(LIFECYCLE),--lifecycle) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
+	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
 
 soak: $(STAMP)
 	@$(BIN)/python -m tests.harness.simulation.soak --days $(DAYS)

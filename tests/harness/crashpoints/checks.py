@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, TypeVar, cast
 from controller.engine.lease.held_leases import LeaseTimes
 from tests.harness.simulation.audit_evidence import Evidence
 from tests.harness.simulation.change import Change as CheckedChange
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.invariant_checks import InvariantChecker
-from tests.harness.simulation.options import draw
 from tests.harness.simulation.trace import Record
 
 if TYPE_CHECKING:

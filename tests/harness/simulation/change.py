@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class Change:
     """One change, from its request to its arrival in the region.
 
-    ``active``, ``running`` and ``true_counts`` are those of the time when the process decided to send it. A request may
+    ``wanted`` are the VMs of each pool. ``active``, ``running`` and ``true_counts`` are those of the time when the process decided to send it. A request may
     arrive minutes later, when other VMs run and the process has started another pass.
     """
 
@@ -25,6 +25,7 @@ class Change:
     etag: str | None = None
     request: object = None
     intent: Intent | None = None
+    wanted: dict[str, int] = field(default_factory=dict)
     fenced_at: float = 0.0
     active: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()

@@ -29,7 +29,7 @@ from controller.engine.system.systemd import Notifier
 from controller.engine.system.trusted_clock import TrustedClock
 from controller.spec.values import Controller, Fleet
 from providers import clock_skew
-from providers.base import Provider
+from providers.base import Provider, ScaleSetRef
 from providers.leases import Holder
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.faulty_leases import FaultyLeases
@@ -48,10 +48,6 @@ T = TypeVar("T")
 
 SECOND_TEAM_HOST = "host-of-second-team"
 _COMMANDS_PER_HOUR = 8.0
-_MAX_CLEANUP_HOURS = 72
-"""Orphaned resources are deleted one at a time, and there is one pass an hour."""
-_MEMORY_HOURS = 2
-"""An unavailable size is retried after an hour, and the circuit stays half-open for half an hour; the end is saved."""
 
 
 class SimulatedWatcher:
@@ -95,6 +91,8 @@ class Controllers:
         for number in range(options.controllers):
             machine = self._machine(f"host-{number}")
             self._main_tasks.append(start_task(None, self._run_daemons(machine)))
+        if not options.controllers:
+            self._main_tasks.append(start_task(None, self._scheduled_commands()))
         if options.second_team:
             self._main_tasks.append(
                 start_task(None, self._run_daemons(self._machine(SECOND_TEAM_HOST)))
@@ -187,14 +185,15 @@ class Controllers:
         host = self._host(process, machine)
         clock = TrustedClock(machine.clock)
         state = stack.enter_context(locked_directory(machine.path, holder, host))
+        provider = FaultyProvider(world, process, clock)
         service = Service(
             Composition(
-                FaultyProvider(world, process, clock),
+                provider,
                 clock,
                 clock_problem=lambda: clock.problem,
                 clock_epoch=lambda: clock.epoch,
                 monotonic_clock=machine.clock,
-                services=world.services(machine.name),
+                services=world.services(machine.name, provider, clock),
             ),
             lambda report_problem: self._fleet_lease(process, holder, report_problem),
             state,
@@ -205,6 +204,7 @@ class Controllers:
                 seed=world.rng.randrange(1 << 30),
                 heartbeat_seconds=world.heartbeat_seconds,
                 controller=self._controller(machine),
+                metrics=world.workload.metrics,
             ),
             log=LogChecks(world, process.name),  # type: ignore[arg-type]  # has the methods that are called
             notifier=Notifier({}),
@@ -340,6 +340,17 @@ class Controllers:
                 raise
             await self._after_command(process, machine, main)
 
+    async def _scheduled_commands(self) -> None:
+        """Run ``reconcile`` at intervals, in place of a daemon."""
+        machine = self._machine("scheduler")
+        while not self._stopping.is_set():
+            if fleets := self._valid_fleets():
+                process = self._process(machine)
+                self._world.record.hit("single pass")
+                main = start_task(process, self._command(process, machine, fleets))
+                await self._wait_for_command(process, machine, main)
+            await pass_time(max(60.0, self._world.least_pause(0.0)))
+
     async def _wait_for_command(
         self, process: Process, machine: Machine, main: asyncio.Task[Any]
     ) -> None:
@@ -361,11 +372,12 @@ class Controllers:
             fleet_lease = CommandShardLease(
                 self._held_leases(process, self._holder(process, "reconcile"))
             )
-        await while_holding(
+        self.reports = await while_holding(
             fleet_lease,
             [key_of(fleet.ref) for fleet in fleets],
             lambda: self._pass(process, machine, fleets, fleet_lease, {}),
         )
+        self._check_reports(process)
 
     async def _pass(
         self,
@@ -383,16 +395,17 @@ class Controllers:
             context = context_of(fleet, planned, process.name)
             return with_audit(provider, trail, context, trail.now)
 
+        provider = with_lease(FaultyProvider(world, process, clock), fleet_lease, clock)
         try:
             with suppress(TrailError):
                 trail.open()
             return await reconcile_once(
                 fleets,
-                with_lease(FaultyProvider(world, process, clock), fleet_lease, clock),
+                provider,
                 clock,
                 memories=memories,
                 wrap_provider=wrap_provider,
-                services=world.services(machine.name),
+                services=world.services(machine.name, provider, clock),
             )
         finally:
             _close_trail(trail)
@@ -415,22 +428,21 @@ class Controllers:
         reports = await work
         await self._clean_up(process, machine)
         self.memories = {report.fleet: report.memory for report in reports}
-        for report in reports:
-            self._report("I19", process, containment.no_incident(report))
-            self._report("I9", process, deletions.guard_accepts_plan(report))
         self.reports = reports
+        self._check_reports(process)
         return reports
 
-    async def passes_until_quiet(self) -> None:
-        """Run a pass every hour until several in a row write nothing."""
-        quiet = 0
-        for _ in range(_MAX_CLEANUP_HOURS):
-            before = self._world.record.writes
-            await self.one_pass()
-            await pass_time(3600.0)
-            quiet = quiet + 1 if self._world.record.writes == before else 0
-            if quiet > _MEMORY_HOURS:
-                return
+    def _check_reports(self, process: Process) -> None:
+        for report in self.reports:
+            self._report("I19", process, containment.no_incident(report))
+            self._report("I9", process, deletions.guard_accepts_plan(report))
+
+    def last_reports(self, ref: ScaleSetRef) -> list[PassReport]:
+        """Return the last pass over a fleet of each daemon that manages it; without daemons, that of the last command."""
+        if not self._world.options.controllers:
+            return [report for report in self.reports if report.fleet == ref.name]
+        states = (service.store.fleet(ref.id.lower()) for service in self.services.values())
+        return [state.report for state in states if state and state.has_lease and state.report]
 
     def _report(self, invariant: str, process: Process, words: Iterator[str]) -> None:
         for one in words:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 _REFUSED = 400
 _STATUSES = (500, 502, 503, 504, 408)
 """Status codes of a gateway that has not passed the request on."""
-_USED_SIZE = re.compile(r"Standard_[DF][24]a?d?s_v[25]|Aligned")
+_USED_SIZE = re.compile(r"Standard_[DEF][24]a?d?s_v[25]|Aligned")
 _SIZE_LISTS: dict[tuple[NotOffered, ...], Reply] = {}
 """Lists of VM sizes by the restrictions of the region. They are the same in all runs."""
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -13,6 +12,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.resources import is_disk
 from tests.harness.crash import is_off
 from tests.harness.simulation.change import Change, FleetView
+from tests.harness.simulation.moments import first_name
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -47,9 +47,9 @@ class GroundTruth:
     """
 
     replacements: frozenset[str] = frozenset()
+    """Reasons of deletions that ``DisruptionChecker`` judges."""
     last_unhealthy: Collection[str] = ()
     seen_unhealthy: Collection[str] = ()
-    """Reasons of deletions that the invariants of lifecycle worlds judge; none in other runs."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -120,32 +120,29 @@ class GroundTruth:
         present = sum(not is_off(one) for one in active)
         return sum(one.life.phase in _SHOWN_RUNNING for one in active), present
 
-    def in_pools(self, ref: ScaleSetRef) -> Counter[str]:
-        """Count the managed VMs that are not being deleted, by pool."""
-        return Counter(one.tags.get(tags.POOL, "") for one in self.active_members(ref))
-
-    def wanted(self, fleet: Fleet) -> dict[str, int]:
-        """Return the desired replicas of each pool. In specs without pools, the name of the pool is empty."""
+    def wanted(self, process: Process, fleet: Fleet) -> dict[str, int]:
+        """Return the desired replicas of each pool, as a process knows them. In specs without pools, the name is empty."""
+        del process
         if not self.world.options.traits.pools:
             return {"": fleet.replicas}
-        return {pool.name: pool.replicas for pool in fleet.pools}
+        return {first_name(pool.name): pool.replicas for pool in fleet.pools}
 
-    def allowed(self, process: Process, fleet: Fleet) -> dict[str, int]:
+    def allowed(self, process: Process, change: Change, fleet: Fleet) -> dict[str, int]:
         """Return how many VMs each pool may have when a process creates one."""
-        del process
-        return self.wanted(fleet)
+        del change
+        return self.wanted(process, fleet)
 
     def note_pool(self, change: Change) -> None:
         """Remember the pool of a new VM, if the specs have pools."""
         made = self.record(change.ref, change.names[0])
         if made is not None and self.world.options.traits.pools:
-            self.pools[made.name.lower()] = made.tags.get(tags.POOL, "")
+            self.pools[made.name.lower()] = first_name(made.tags.get(tags.POOL, ""))
 
     def note_new_pool(self, change: Change) -> None:
         """Remember that a VM was moved to another pool."""
         new = change.request.tags.get(tags.POOL) if isinstance(change.request, TagChange) else None
         if new and self.world.options.traits.pools:
-            self.pools[change.names[0].lower()] = new
+            self.pools[change.names[0].lower()] = first_name(new)
             self.moved.add(change.names[0].lower())
 
     def record(self, ref: ScaleSetRef, name: str) -> InstanceRecord | None:

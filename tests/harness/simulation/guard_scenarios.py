@@ -47,7 +47,7 @@ from tests.harness.simulation.bugs.scripts import (
 )
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Options
-from tests.harness.simulation.spec_repository import GUID, SUBNET
+from tests.harness.simulation.spec_text import GUID, SUBNET
 
 if TYPE_CHECKING:
     from tests.harness.simulation.world import World

@@ -159,6 +159,9 @@ class InvariantChecker(GroundTruth):
         if change.verb == "operate":
             extensions.only_on_new_vms(self, change)
         if change.deletes:
+            if change.intent and change.intent.fleet:
+                change.wanted = self.wanted(process, change.intent.fleet)
+                self.deletions_sent[change.ref.id] = (self.world.now, change.wanted)
             deletions.one_zone_at_a_time(self, change)
             deletions.only_own_vms_deleted(self, process, change)
             deletions.locks_respected(self, process, change)
@@ -166,16 +169,13 @@ class InvariantChecker(GroundTruth):
             deletions.large_deletions_approved(self, change)
             serving.served_vms_stay(self, change)
             serving.side_effects_approved(self, change)
-            if change.intent and change.intent.fleet:
-                wanted = self.wanted(change.intent.fleet)
-                self.deletions_sent[change.ref.id] = (self.world.now, wanted)
         authorization.no_double_claims(self, change)
         authorization.no_older_revision(self, change)
         deletions.no_creation_while_absent(self, change)
         self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
             sent = self.creations_sent.setdefault(change.ref.id, [])
-            sent.append((self.world.now, self.allowed(process, change.intent.fleet)))
+            sent.append((self.world.now, self.allowed(process, change, change.intent.fleet)))
 
     async def applying(
         self, process: Process, change: Change, action: Callable[[], Awaitable[T]]

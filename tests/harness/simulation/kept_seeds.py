@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from controller.spec.values import DeletionMode
-from tests.harness.simulation.lifecycle.settings import read_lifecycle
-from tests.harness.simulation.options import Coordination, Fault, Options
+from tests.harness.simulation.options import Coordination, Event, Fault, Hooks, Options
 from tests.harness.simulation.spec_traits import Traits
 
 SEEDS = Path(__file__).parent / "seeds"
@@ -35,12 +34,17 @@ def keep(
     options: Options, found: str, directory: Path = SEEDS, *, shrunken: Options | None = None
 ) -> Path:
     """Save a seed. Existing files are kept."""
-    body: dict[str, object] = {"found": found, "options": asdict(options)}
+    body: dict[str, object] = {"found": found, "options": _saved(options)}
     if shrunken is not None and shrunken != options:
-        body["shrunken"] = asdict(shrunken)
+        body["shrunken"] = _saved(shrunken)
     path = _unused_path(directory, options.seed)
     path.write_text(json.dumps(body, indent=1) + "\n", encoding="utf-8")
     return path
+
+
+def _saved(options: Options) -> dict[str, object]:
+    traits = {name: getattr(options.traits, name) for name in options.traits.names}
+    return asdict(options) | {"traits": traits}
 
 
 def _unused_path(directory: Path, seed: int) -> Path:
@@ -69,7 +73,9 @@ def _options(body: dict[str, Any]) -> Options:
         "coordination": Coordination(body["coordination"]),
         "deletion": DeletionMode(body["deletion"]),
         "faults": {Fault(name): value for name, value in body["faults"].items()},
-        "traits": Traits(**body.get("traits", {})),
-        "lifecycle": read_lifecycle(body["lifecycle"]) if body.get("lifecycle") else None,
+        "traits": Traits(**body["traits"]),
+        "events": tuple((at, Event(name)) for at, name in body["events"]),
+        "closed": body["closed"] and tuple(body["closed"]),
+        "hooks": Hooks(body["hooks"]),
     }
     return Options(**{**body, **read})

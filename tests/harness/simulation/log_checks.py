@@ -35,6 +35,10 @@ class LogChecks:
         record.hit(f"logged {event}")
         if event == "standing" and facts.get("freeze"):
             record.hit(f"freeze {facts['freeze']}")
+        if event == "trouble" and (process := self._process):
+            # The conditions change with it, before the next pass.
+            for ref in self._world.refs:
+                self._world.checker.set_last_reported(process, ref, None)
         if event in {"standing", "waits"}:
             self._check_spec_event(event, facts)
         self._report("I19", containment.no_part_breaks(event, facts))

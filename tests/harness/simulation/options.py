@@ -1,18 +1,15 @@
-"""The options of a run, all drawn from its seed: the fleets and processes, and which faults occur how often.
+"""The options of a run: its fleets and processes, its events, and which faults occur how often.
 
 Each kind of fault is enabled independently (swarm testing), because one kind can hide the effects of another.
 """
 
 from __future__ import annotations
 
-import random
-from collections.abc import Collection
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, fields
 from enum import StrEnum
 
 from controller.spec.values import DeletionMode
-from tests.harness.simulation.lifecycle.settings import Lifecycle
-from tests.harness.simulation.spec_traits import Traits, draw_traits
+from tests.harness.simulation.spec_traits import Traits
 
 
 class Fault(StrEnum):
@@ -161,47 +158,73 @@ ODDS: dict[Fault, tuple[float, float, float]] = {
 }
 """Probability that a kind of fault is enabled, and the range of its strength."""
 
-ARM_FAULTS = frozenset({Fault.GATEWAY, Fault.NO_CONNECTION, Fault.RESPONSE_LOST})
-PROXY_FAULTS = frozenset(
+ARM_FAULTS = frozenset(
     {
-        Fault.REPEATED,
-        Fault.SLOW,
-        Fault.CUT,
-        Fault.EMPTY,
-        Fault.GARBLED,
-        Fault.NO_ROWS,
-        Fault.NO_RESOURCES,
+        *(Fault.GATEWAY, Fault.NO_CONNECTION, Fault.RESPONSE_LOST, Fault.REPEATED, Fault.SLOW),
+        *(Fault.CUT, Fault.EMPTY, Fault.GARBLED, Fault.NO_ROWS, Fault.NO_RESOURCES),
     }
 )
-_RESTART_FAULTS = frozenset({Fault.STATE_LOST})
-"""Drawn for runs with the Azure adapter only. A daemon that was killed starts with an empty state directory."""
-_BACKUP_FAULTS = frozenset({Fault.RESTORED})
-"""Drawn with a generator of their own. A daemon that was killed starts with older copies of its state and specs."""
-_LATER_FAULTS = frozenset({Fault.AUTOSCALER})
-"""Faults that were added later. They are drawn from a separate generator, so that older seeds keep their meaning."""
-_RARE_FAULTS = frozenset(
-    {
-        Fault.OLD_VM_FAILS,
-        Fault.POWER_HIDDEN,
-        Fault.SWITCHED_OFF,
-        Fault.UNLISTED,
-        Fault.COPIED,
-        Fault.TAGS_LOST,
-        Fault.ADOPTION,
-        Fault.EXTENSION_REMOVED,
-        Fault.POOLS,
-    }
-)
-"""Drawn with a generator of their own."""
-_LARGE_SHARE = 1 / 40
-"""Share of runs with a large fleet. Limits that start at ten VMs never apply to the others."""
-_LARGE = (40, 80, 200)
-_SCRIPT_SHARE = 1 / 8
-"""Share of runs whose templates have an extension."""
-_TEAM_SHARE = 1 / 4
-"""Share of runs with leases that have a second team."""
-_ARM_SHARE = 1 / 32
-"""Share of runs that use the Azure adapter. They take four times as long."""
+"""Faults of single requests, which exist only in runs with the Azure adapter."""
+
+
+class Event(StrEnum):
+    """Something that people or Azure do once."""
+
+    # Edits.
+    GOOD_IMAGE = "good image"
+    BAD_IMAGE = "bad image"
+    LATE_IMAGE = "image that fails late"
+    UNBOOTABLE_IMAGE = "image that does not boot"
+    GOOD_DATA = "good user data"
+    BAD_DATA = "bad user data"
+    REFUSED_DATA = "user data that Azure refuses"
+    EDIT_UNDONE = "edit undone"
+    SCALE = "replicas edited"
+    ZONE_EXCLUDED = "zone excluded or included"
+    OPERATION = "operation added"
+    # Mistakes in edits.
+    TYPO = "typing error in a number"
+    BLOCK_LOST = "block lost in a merge"
+    METRICS_LOST = "metrics lost in a merge"
+    RENAME = "pool renamed and edited"
+    # Azure and the workload.
+    UNHEALTHY_VM = "unhealthy VM"
+    UNHEALTHY_ZONE = "unhealthy zone"
+    LOST_ZONE = "zone lost"
+    SHUTDOWN = "VM shuts down"
+    MAINTENANCE = "maintenance offered"
+    OLD_AGE = "VMs grow old"
+    NO_SPOT = "no Spot capacity"
+    FULL_QUOTA = "quota used up"
+    LOAD = "load changes"
+    # Conditions that outlast the faults.
+    SIZE_WITHOUT_QUOTA = "size without quota"
+    NO_QUOTA = "quota of 0"
+    DEAD_VM = "VM stays dead"
+    FULL_ZONE = "zone stays full"
+    GROUP_LOCK = "lock on the group"
+    NO_HEALTH_REPORT = "health report never comes"
+    # Commands.
+    STOP = "person stops"
+    DEALLOCATE = "person deallocates in the portal"
+    DRAIN = "person drains"
+    REPLACE = "person replaces"
+    RESTART = "person restarts"
+    PAUSE = "person pauses"
+    UNDO = "person undoes"
+    RESTART_ROLLOUT = "person restarts the rollout"
+    # A neighbour: another team's tool.
+    TAGS_WIPED = "tags wiped"
+    NEIGHBOUR = "neighbour adds things"
+
+
+class Hooks(StrEnum):
+    """How drain hooks and gates answer until the faults end."""
+
+    DONE = "done"
+    SLOW = "slow"
+    FLAKY = "flaky"
+    FAILING = "failing"
 
 
 class Coordination(StrEnum):
@@ -214,11 +237,21 @@ class Coordination(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """Options of a run. Times are virtual seconds; ``max_replicas`` limits each fleet.
+    """Options of a run. Times are virtual seconds.
 
-    ``revert_specs``: when the faults end, the last edit of each spec is reverted. ``arm``: processes use the Azure
-    adapter with an emulated ARM. ``second_team``: the fleet ``workers`` is known only to a daemon of its own, which shares
-    subscription, resource group and leases with the others. ``lifecycle``: the run is a lifecycle world.
+    Attributes:
+        seconds: How long the faults last.
+        controllers: The number of daemons. Without any, ``reconcile`` runs at intervals.
+        one_shots: ``reconcile`` runs beside the daemons.
+        max_replicas: The limit of each fleet.
+        revert_specs: When the faults end, the last edit of each spec is reverted.
+        arm: Processes use the Azure adapter with an emulated ARM.
+        second_team: The fleet ``workers`` is known only to a daemon of its own, which shares subscription, resource
+            group and leases with the others.
+        events: What happens, with the seconds since the faults began. With events, the fleets are created before.
+        replicas: The first size of the fleets; 0: random.
+        closed: From and until which minute of the run ``update.windows`` is closed, on each day.
+        pace: Least seconds between two passes of a daemon, unless a spec is edited; 0: as the daemon decides.
     """
 
     seed: int
@@ -229,7 +262,6 @@ class Options:
     fleets: int
     max_replicas: int
     deletion: DeletionMode
-    spot: bool
     list_lag: float
     resync: float
     lease_seconds: int
@@ -239,16 +271,19 @@ class Options:
     second_team: bool = False
     faults: dict[Fault, float] = field(default_factory=dict)
     traits: Traits = field(default_factory=Traits)
-    lifecycle: Lifecycle | None = None
+    events: tuple[tuple[float, Event], ...] = ()
+    replicas: int = 0
+    closed: tuple[int, int] | None = None
+    hooks: Hooks = Hooks.DONE
+    pace: float = 0.0
+
+    def is_closed(self, seconds: float) -> bool:
+        """Whether the windows are closed at this time of the run."""
+        return self.closed is not None and self.closed[0] <= seconds / 60 % 1440 < self.closed[1]
 
     def strength(self, fault: Fault) -> float:
         """Probability or rate of a kind of fault; 0 if it is disabled."""
         return self.faults.get(fault, 0.0)
-
-    @property
-    def has_unusual_edits(self) -> bool:
-        """Whether edits cause deletions that always need an approval."""
-        return bool(self.strength(Fault.ADOPTION) or self.strength(Fault.POOLS))
 
     @property
     def text(self) -> str:
@@ -256,118 +291,9 @@ class Options:
         rows = [
             f"  {one.name} = {getattr(self, one.name)}"
             for one in fields(self)
-            if one.name not in {"faults", "traits", "lifecycle"}
+            if one.name not in {"faults", "traits", "events"}
         ]
         rows += [f"  {words}" for words in self.traits.words]
-        rows += [f"  {words}" for words in self.lifecycle.words] if self.lifecycle else []
+        rows += [f"  at {at:.0f} s: {event}" for at, event in self.events]
         rows += [f"  {fault} = {strength:.4g}" for fault, strength in self.faults.items()]
         return "\n".join(rows)
-
-
-def _fault_time_share(seed: int, faults: Collection[Fault]) -> float:
-    """Draw how much of the fault phase is run; all of it if fleets are deleted, because deletions have a hold time.
-
-    Most bugs show early: of 24 planted bugs, 17 showed in the first ten minutes, 4 in the next ten, 3 in the twenty
-    after. Many short runs therefore find more than a few long ones. This uses a generator of its own, so that all
-    else of a seed stays the same.
-    """
-    if Fault.TOMBSTONE in faults:
-        return 1.0
-    rng = random.Random(f"part {seed}")
-    return rng.choice([0.25, 0.25, 0.5, 1.0])
-
-
-def _reverts_specs(seed: int) -> bool:
-    """Draw whether the specs are reverted after the fault phase, with a generator of its own."""
-    rng = random.Random(f"back {seed}")
-    return rng.random() < 0.5
-
-
-def _has_second_team(seed: int) -> bool:
-    """Draw whether there is a second team, with a generator of its own."""
-    rng = random.Random(f"team {seed}")
-    return rng.random() < _TEAM_SHARE
-
-
-def _uses_arm(seed: int) -> bool:
-    """Draw whether processes use the Azure adapter, with a generator of its own."""
-    rng = random.Random(f"arm {seed}")
-    return rng.random() < _ARM_SHARE
-
-
-def _largest_fleet(seed: int, *, large: bool) -> int | None:
-    """Draw the limit of a large fleet, with a generator of its own; None for most seeds."""
-    rng = random.Random(f"large {seed}")
-    return rng.choice(_LARGE) if rng.random() < _LARGE_SHARE or large else None
-
-
-def _has_extension(seed: int) -> bool:
-    """Draw whether templates have an extension, with a generator of its own."""
-    rng = random.Random(f"extension {seed}")
-    return rng.random() < _SCRIPT_SHARE
-
-
-def _draw_faults(rng: random.Random, which: Collection[Fault]) -> dict[Fault, float]:
-    """Draw which of these faults are enabled, and their strengths."""
-    found = {}
-    for fault, (chance, low, high) in ODDS.items():
-        if fault not in which:
-            continue
-        is_on, strength = rng.random() < chance, rng.uniform(low, high)
-        if is_on:
-            found[fault] = strength
-    return found
-
-
-def draw(seed: int, *, plain: bool = False, arm: bool = False, large: bool = False) -> Options:
-    """Draw the options of a seed.
-
-    ``plain``: the full fault phase and simple specs, for the search for planted bugs. ``arm``: the processes use the
-    Azure adapter, whatever the seed says. ``large``: fleets of up to 200 VMs, except with the adapter.
-    """
-    rng = random.Random(f"options {seed}")
-    coordination = rng.choices(list(Coordination), weights=(6, 3, 2))[0]
-    controllers = {Coordination.SOLE: 1, Coordination.NONE: 2}.get(coordination) or rng.choice(
-        [1, 2, 2, 3]
-    )
-    faults = _draw_faults(
-        rng,
-        ODDS.keys()
-        - (_LATER_FAULTS | ARM_FAULTS | PROXY_FAULTS | _RESTART_FAULTS | _BACKUP_FAULTS)
-        - _RARE_FAULTS,
-    )
-    arm = arm or (not plain and _uses_arm(seed))
-    if not plain:
-        more = random.Random(f"added {seed}")
-        faults |= _draw_faults(more, _LATER_FAULTS | ARM_FAULTS if arm else _LATER_FAULTS)
-        faults |= _draw_faults(random.Random(f"restored {seed}"), _BACKUP_FAULTS)
-        faults |= _draw_faults(random.Random(f"rare {seed}"), _RARE_FAULTS)
-    if arm:
-        faults |= _draw_faults(random.Random(f"proxy {seed}"), PROXY_FAULTS)
-        faults |= _draw_faults(random.Random(f"restart {seed}"), _RESTART_FAULTS)
-    teams = not plain and coordination is Coordination.LEASED and _has_second_team(seed)
-    drawn = Options(
-        seed=seed,
-        seconds=rng.choice([600.0, 1200.0, 1200.0, 2400.0])
-        * (1.0 if plain else _fault_time_share(seed, faults)),
-        coordination=coordination,
-        controllers=controllers,
-        one_shots=coordination is not Coordination.SOLE and rng.random() < 0.4,
-        fleets=rng.choice([1, 1, 1, 2]),
-        max_replicas=rng.choice([3, 5, 5, 8, 16]),
-        deletion=rng.choice([DeletionMode.BATCH, DeletionMode.BATCH, DeletionMode.SINGLE]),
-        spot=rng.random() < 0.4,
-        list_lag=rng.choice([0.0, 0.0, 10.0, 30.0, 60.0]),
-        resync=rng.choice([60.0, 60.0, 120.0, 300.0]),
-        lease_seconds=rng.choice([45, 60]),
-        revert_specs=_reverts_specs(seed),
-        arm=arm,
-        faults=faults,
-        traits=Traits() if plain else draw_traits(seed),
-    )
-    if not plain:
-        drawn = replace(drawn, traits=replace(drawn.traits, extension=_has_extension(seed)))
-        # The emulated ARM would need minutes for a large fleet.
-        largest = None if arm else _largest_fleet(seed, large=large)
-        drawn = replace(drawn, max_replicas=largest or drawn.max_replicas)
-    return replace(drawn, second_team=True, fleets=2) if teams else drawn

@@ -27,12 +27,8 @@ from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
 from tests.harness.simulation.process import exponential
 from tests.harness.simulation.rare_states import RareStates
-from tests.harness.simulation.spec_repository import (
-    SECOND,
-    DesiredFleet,
-    with_changes,
-    with_replicas,
-)
+from tests.harness.simulation.spec_repository import SECOND
+from tests.harness.simulation.spec_text import DesiredFleet, with_replicas
 
 if TYPE_CHECKING:
     from providers.simulated.world.records import InstanceRecord
@@ -183,7 +179,11 @@ class OtherActors:
 
     def limit_quota(self) -> None:
         """Reduce the core quota of the subscription."""
-        self.change_scenario(quotas={"cores": self._world.rng.choice([2, 6, 10])})
+        self.limit_cores(self._world.rng.choice([2, 6, 10]))
+
+    def limit_cores(self, cores: int) -> None:
+        """Set the core quota, unless it is 0 for good."""
+        self.change_scenario(quotas={"cores": cores, **self._world.lasting.quotas})
 
     def fail_creations(self) -> None:
         """Let the next creations fail."""
@@ -216,18 +216,16 @@ class OtherActors:
         desired_fleet = self._random_fleet()
         rng = world.rng
         if rng.random() < 0.2:
-            changed = with_changes(
-                desired_fleet, annotation=f"edit {len(world.repository.commits)}"
-            )
+            changed = replace(desired_fleet, annotation=f"edit {len(world.repository.commits)}")
         else:
             number = rng.randrange(world.options.max_replicas + 1)
-            changed = with_changes(with_replicas(desired_fleet, number, rng), absent=False)
+            changed = replace(with_replicas(desired_fleet, number, rng), absent=False)
         self._commit_and_maybe_approve(changed)
 
     def toggle_deletion(self) -> None:
         """Change a fleet to ``state: Absent``, or back."""
         desired_fleet = self._random_fleet()
-        self.commit_spec(with_changes(desired_fleet, absent=not desired_fleet.absent))
+        self.commit_spec(replace(desired_fleet, absent=not desired_fleet.absent))
 
     def truncate_file(self) -> None:
         """Commit a truncated file."""
@@ -254,7 +252,7 @@ class OtherActors:
         """Commit a second spec for the same scale set, with another name and other replicas."""
         desired_fleet = self._random_fleet()
         other = with_replicas(desired_fleet, self._world.rng.randrange(3), self._world.rng)
-        other = with_changes(other, name=f"{desired_fleet.name}{SECOND}")
+        other = replace(other, name=f"{desired_fleet.name}{SECOND}")
         self._commit({**self._world.repository.now.files, "zz-copy.yaml": other.text})
         self._fix_specs_later()
 
@@ -286,7 +284,8 @@ class OtherActors:
 
     def _commit_and_maybe_approve(self, desired_fleet: DesiredFleet) -> None:
         """Commit a spec and, in half of the cases, the approval of the removals that it causes."""
-        self.commit_spec(desired_fleet)
+        if not self.commit_spec(desired_fleet):
+            return
         world = self._world
         fleet = next(
             (
@@ -297,20 +296,22 @@ class OtherActors:
             None,
         )
         if fleet is not None and world.rng.random() < 0.5:
-            approved = with_changes(
+            approved = replace(
                 desired_fleet,
-                approval=tokens_for(world.region, fleet, every=world.options.has_unusual_edits),
+                approval=tokens_for(world.region, fleet, every=True),
             )
             world.approvals.add(fleet.spec_digest)
             self.commit_spec(approved)
 
-    def commit_spec(self, desired_fleet: DesiredFleet) -> None:
-        """Commit a changed spec."""
+    def commit_spec(self, *changed: DesiredFleet) -> bool:
+        """Commit changed specs, and return whether that was done: people do not commit what ``validate`` rejects."""
         world = self._world
-        world.desired[desired_fleet.scale_set] = desired_fleet
-        self._commit(
-            {**world.repository.now.files, f"{desired_fleet.scale_set}.yaml": desired_fleet.text}
-        )
+        if not all(map(world.repository.accepts, changed)):
+            return False
+        world.desired |= {desired.scale_set: desired for desired in changed}
+        files = {f"{desired.scale_set}.yaml": desired.text for desired in changed}
+        self._commit({**world.repository.now.files, **files})
+        return True
 
     def _commit(self, files: dict[str, bytes]) -> None:
         world = self._world
@@ -325,7 +326,8 @@ class OtherActors:
     # ---- helpers
 
     def _members(self) -> list[InstanceRecord]:
-        return sorted(self._world.region.world.vms, key=lambda one: one.key)
+        vms = (vm for vm in self._world.region.world.vms if vm.ref.name in self._world.desired)
+        return sorted(vms, key=lambda one: one.key)
 
     def _random_member(self) -> InstanceRecord | None:
         found = self._members()
@@ -341,7 +343,10 @@ class OtherActors:
         return self._world.region.scenario
 
     def change_scenario(self, **changes: Any) -> None:
+        self.use_scenario(replace(self._scenario, **changes))
+
+    def use_scenario(self, scenario: Scenario) -> None:
         region = self._world.region
         region.world.run_due_events()
-        region.world.scenario = replace(region.scenario, **changes)
-        region.world.faults = Faults(region.scenario)
+        region.world.scenario = scenario
+        region.world.faults = Faults(scenario)

@@ -56,9 +56,9 @@ def violations(
     ]
     if traits.quorum:
         found += [("I10", words) for words in quorum_is_kept(observed, plan)]
+    found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]
     listed = _all_open_serials_listed(observed)
-    for seen, part in _pools(observed, plan, traits, fleet):
-        found += [(invariant, words) for invariant, check in CHECKS for words in check(seen, part)]
+    for seen, part in () if _has_own_order(traits) else _pools(observed, plan, traits, fleet):
         if not listed:
             found += [("I10", words) for words in running_stay_during_scale_out(seen, part)]
         if report.memory.unanswered_deletes:
@@ -75,6 +75,13 @@ def violations(
         ):
             found += [("spread", words) for words in spread_is_even(seen, part)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
+
+
+def _has_own_order(traits: Traits) -> bool:
+    """Whether a feature chooses the VMs of a scale-in or their zones, or the plan does not say what each pool wants."""
+    chooses = traits.slots or traits.workers or traits.warm or traits.keeps_disks
+    has_own_count = traits.autoscale or traits.migration or traits.cost is not None
+    return bool(chooses or traits.zone_substitutes or (has_own_count and traits.pools))
 
 
 def _records_decide(observed: Observed, plan: Plan) -> bool:
@@ -100,7 +107,11 @@ def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> b
 
     def serves(one: Member) -> bool:
         states = [extension.state for extension in one.instance.extensions or ()]
-        is_set_up = not traits.extension or one.adopted or ProvisioningState.SUCCEEDED in states
+        is_set_up = (
+            not (traits.extension or traits.health)
+            or one.adopted
+            or ProvisioningState.SUCCEEDED in states
+        )
         is_on = one.instance.power_state is PowerState.RUNNING
         return is_on and is_set_up and _phase(observed, one) is Phase.RUNNING
 

@@ -18,6 +18,7 @@ from tests.harness.simulation.bugs import (
     azure_adapter,
     execution,
     lifecycle,
+    old_rules,
     planning,
     reporting,
     request_rates,
@@ -26,7 +27,6 @@ from tests.harness.simulation.bugs import (
     wrong_assumptions,
 )
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
-from tests.harness.simulation.options import draw
 from tests.harness.simulation.world import failure_report, simulate
 
 SEEDS_AT_MOST = 500
@@ -42,6 +42,7 @@ BUGS: Mapping[str, Bug] = {
     **serving_vms.BUGS,
     **wrong_assumptions.BUGS,
     **lifecycle.BUGS,
+    **old_rules.BUGS,
 }
 """All bugs by name. planted.tsv has the number of seeds that each needed."""
 
@@ -66,7 +67,7 @@ def detect(name: str, seed: int) -> Detection | None:
     """Run a seed with a bug; None if there is no violation."""
     with planted(name) as bug:
         try:
-            result = simulate(seed, bug.search.apply(draw(seed, plain=True)), bug.script)
+            result = simulate(seed, bug.search.options_of(seed), bug.script)
         except AssertionError as error:
             # A run that ends with an error, such as a deadlock, has found the bug as well.
             return Detection(seed, f"the run failed: {error!r}", repr(error.__cause__))
@@ -81,14 +82,19 @@ def hunt(name: str, seeds: Iterable[int]) -> Detection | None:
     """Return the first of these seeds that finds a bug and has no violation without it."""
     for seed in seeds:
         found = detect(name, seed)
-        if found is not None and _passes_without_bug(BUGS[name], seed):
+        is_its_own = found is not None and found.what.startswith(_prefixes(BUGS[name]))
+        if is_its_own and _passes_without_bug(BUGS[name], seed):
             return found
     return None
 
 
+def _prefixes(bug: Bug) -> tuple[str, ...]:
+    return tuple(f"{invariant} " for invariant in bug.breaks) or ("",)
+
+
 def _passes_without_bug(bug: Bug, seed: int) -> bool:
     """Whether a run has no violation without the bug. Otherwise its violation proves nothing about the bug."""
-    return simulate(seed, bug.search.apply(draw(seed, plain=True)), bug.script).ok
+    return simulate(seed, bug.search.options_of(seed), bug.script).ok
 
 
 def _timed_hunt(name: str, seeds: range) -> tuple[str, Detection | None, float]:

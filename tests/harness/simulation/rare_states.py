@@ -21,7 +21,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.records import PlannedFailure, Problem
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.simulation.options import Fault
-from tests.harness.simulation.spec_repository import DesiredFleet
+from tests.harness.simulation.spec_text import DesiredFleet
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -43,7 +43,7 @@ class RareStates:
     ``commit`` commits a changed spec.
     """
 
-    def __init__(self, world: World, commit: Callable[[DesiredFleet], None]) -> None:
+    def __init__(self, world: World, commit: Callable[[DesiredFleet], object]) -> None:
         self._world = world
         self._commit = commit
         self._power_hidden: dict[str, float] = {}
@@ -163,7 +163,9 @@ class RareStates:
         world = self._world
         desired = world.desired[world.rng.choice(sorted(world.desired))]
         ref = next(one for one in world.refs if one.name == desired.scale_set)
-        if ref.id.lower() not in world.region.world.sets or desired.traits.quorum:
+        # A VM without the disks of a slot would stop its fleet until a person removes it.
+        is_possible = not (desired.traits.quorum or desired.traits.slots)
+        if ref.id.lower() not in world.region.world.sets or not is_possible:
             return
         self._own += 1
         name = f"{_OWN_VMS}{self._own}"
@@ -178,7 +180,8 @@ class RareStates:
     def remove_extension(self) -> None:
         """Remove the extensions of a VM that has had all of them."""
         one = self._choose()
-        if one is None or not one.extensions:
+        # Without its probe, a VM would never count as serving again.
+        if one is None or not one.extensions or self._world.options.traits.health:
             return
         world, serial = self._world.region.world, serial_of(one.name)
         known = parse_set_up(world.sets[one.ref.id.lower()].tags.get(tags.SET_UP))

@@ -28,7 +28,7 @@ _FEWEST: tuple[tuple[str, tuple[Any, ...]], ...] = (
     ("controllers", (1, 2)),
     ("one_shots", (False,)),
     ("max_replicas", (1, 2, 3, 5, 8)),
-    ("spot", (False,)),
+    ("replicas", (1, 2, 3)),
     ("list_lag", (0.0,)),
     ("deletion", (DeletionMode.BATCH,)),
     ("resync", (60.0,)),
@@ -108,16 +108,14 @@ def _smaller(options: Options, broken_at: float) -> Iterator[Options]:
     for traits in _plainer(options.traits):
         yield replace(options, traits=traits)
     yield from _shorter(options, broken_at)
-    if options.lifecycle:
-        for off in _parts(options.lifecycle.events):
-            events = tuple(one for one in options.lifecycle.events if one not in off)
-            yield replace(options, lifecycle=replace(options.lifecycle, events=events))
+    for off in _parts(options.events):
+        yield replace(options, events=tuple(event for event in options.events if event not in off))
     for faults in _fewer(options.faults):
         yield replace(options, faults=faults)
     for name, values in _FEWEST:
         now = getattr(options, name)
         for value in values:
-            if value == now:
+            if value == now or (name == "replicas" and not now):
                 break
             if name != "controllers" or options.coordination is Coordination.LEASED:
                 yield replace(options, **{name: value})

@@ -22,9 +22,10 @@ from pathlib import Path
 from controller.engine.audit.trail_reader import verify_trail
 from controller.engine.system.clock import WallClock
 from tests.harness.simulation import event_loop as virtual
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.invariants import authorization, convergence
 from tests.harness.simulation.machine import scratch
-from tests.harness.simulation.options import Coordination, Options, draw
+from tests.harness.simulation.options import Coordination, Options
 from tests.harness.simulation.process import install_task_factory
 from tests.harness.simulation.world import World
 
@@ -82,7 +83,7 @@ class SoakWorld(World):
     async def run_days(self, days: int, on_day: Callable[[DayStats], bool]) -> SoakResult:
         """Run these days. Stop early after a violation, or if ``on_day`` returns False."""
         result = SoakResult()
-        self._first_specs()
+        self.commit_first_specs()
         self.controllers.start()
         for day in range(1, days + 1):
             await self._day(day)
@@ -104,22 +105,22 @@ class SoakWorld(World):
         if drawn.revert_specs:
             self.restore_previous_specs()
         for edit in range(_EDITS_A_DAY + 1):
-            if self.record.violations or await self.converge() is None:
+            if self.record.violations or await self.ending.converge() is None:
                 return
             if edit < _EDITS_A_DAY:
-                await self._until(lambda: False, 3600 * _HOURS_BETWEEN_EDITS)
+                await self.until(lambda: False, 3600 * _HOURS_BETWEEN_EDITS)
                 self.actors.edit()
-        await self._until(lambda: False, 3600 * _HOURS_TO_SETTLE)
+        await self.until(lambda: False, 3600 * _HOURS_TO_SETTLE)
         await self._check_rest_of_day(day * DAY)
 
     async def _check_rest_of_day(self, end: float) -> None:
         """Check the invariants for the rest of the day."""
         before = self.record.writes_without_renewals
-        await self._until(lambda: False, end - self.now)
-        self._report_all("I20", convergence.stays_converged(self.checker, before))
-        self._report_all("I22", convergence.no_orphans(self.checker))
+        await self.until(lambda: False, end - self.now)
+        self.report_all("I20", convergence.stays_converged(self.checker, before))
+        self.report_all("I22", convergence.no_orphans(self.checker))
         for host in self.checker.evidence:
-            self._report_all("I24", authorization.no_false_results(self.checker, host))
+            self.report_all("I24", authorization.no_false_results(self.checker, host))
         self._forget_history()
 
     def _forget_history(self) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from tests.harness.simulation.options import Fault
-from tests.harness.simulation.spec_repository import HOLD_MINUTES
+from tests.harness.simulation.spec_text import HOLD_MINUTES
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet

@@ -1,4 +1,4 @@
-"""A repository of specs in memory, with random edits."""
+"""A repository of specs in memory."""
 
 from __future__ import annotations
 
@@ -8,117 +8,17 @@ from typing import TYPE_CHECKING
 from controller.sources.base import Revision, Snapshot, SourceErrorCode, SourceReadError
 from controller.sources.snapshots import compile_revision, to_snapshot
 from controller.spec.compile import CompileCache, SpecSet
-from controller.spec.values import DeletionMode
 from controller.spec.yaml.source import FileRefusedError, SourceFile
-from tests.harness.simulation.spec_traits import EXTENSION, Traits
 
 if TYPE_CHECKING:
-    import random
     from collections.abc import Callable
     from pathlib import Path
 
     from controller.spec.values import Fleet
-    from tests.harness.simulation.lifecycle.settings import LifecycleSpec
+    from tests.harness.simulation.spec_text import DesiredFleet
 
-GUID = "00000000-0000-0000-0000-000000000000"
-SUBNET = (
-    f"/subscriptions/{GUID}/resourceGroups/sim-rg/providers/Microsoft.Network"
-    "/virtualNetworks/sim/subnets/sim"
-)
-HOLD_MINUTES = 10
 SECOND = "-copy"
 """Suffix of the name of a second spec for the same scale set."""
-
-_TEXT = """\
-apiVersion: evenkeel/v1alpha1
-kind: Fleet
-metadata:
-  name: {name}
-  annotations: {{team: "{annotation}"{approval}}}
-spec:
-  azure:
-    subscription: {guid}
-    resourceGroup: sim-rg
-    location: westeurope
-    scaleSet: {scale_set}
-  {state}{number}placement:
-    zones: ["1", "2", "3"]
-{placement}{sizes}{guards}  deletion: {deletion}
-  deletionPolicy: Delete
-  deletionHoldMinutes: {hold}
-{template}"""
-
-_SIZES = "  sizes: [Standard_D2s_v5, Standard_D2as_v5]\n"
-_TEMPLATE = """\
-  template:
-    os: Linux
-    image: {{publisher: Canonical, offer: ubuntu-24_04-lts, sku: server}}
-    sshPublicKeys: ["ssh-ed25519 AAAA ops"]
-    osDisk: {{storageAccountType: Premium_LRS, sizeGiB: 64}}
-    network:
-      subnet: {subnet}
-      outbound: natGateway
-"""
-
-_SPOT = """\
-  spot:
-    baseRegular: 1
-    regularPercentageAboveBase: 50
-    evictionPolicy: {policy}
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class DesiredFleet:
-    """The content of a spec file. ``approval`` is a token; ``annotation`` changes only the text.
-
-    ``shares`` distribute the replicas over the pools, if its ``traits`` have any.
-    """
-
-    name: str
-    scale_set: str
-    replicas: int
-    deletion: DeletionMode = DeletionMode.BATCH
-    spot: str = ""
-    absent: bool = False
-    approval: str = ""
-    annotation: str = ""
-    traits: Traits = field(default_factory=Traits)
-    shares: tuple[int, ...] = ()
-    adopt: tuple[str, ...] = ()
-    lifecycle: LifecycleSpec | None = None
-
-    @property
-    def numbers(self) -> dict[str, int]:
-        """Desired VMs of each pool. In a spec without pools, the name of the pool is empty."""
-        pools = self.traits.numbers_of_pools(self.replicas, self.shares)
-        return pools or {"": self.replicas}
-
-    @property
-    def text(self) -> bytes:
-        """The text of the spec file."""
-        traits, has_pools = self.traits, self.traits.pools > 0
-        spot = _SPOT.format(policy=self.spot) if self.spot else ""
-        pools = traits.text_of_pools(self.replicas, self.shares, spot=self.spot, subnet=SUBNET)
-        template = _TEMPLATE.format(subnet=SUBNET)
-        template += f"    {EXTENSION}\n" if traits.extension else ""
-        adopt = f"  adopt: [{', '.join(self.adopt)}]\n" if self.adopt else ""
-        text = _TEXT.format(
-            name=self.name,
-            scale_set=self.scale_set,
-            guid=GUID,
-            number="" if has_pools else f"replicas: {self.replicas}\n  ",
-            placement=traits.placement(self.replicas),
-            sizes="" if has_pools else _SIZES + spot,
-            guards=traits.guards + adopt,
-            template=pools if has_pools else template,
-            deletion="Batch" if self.deletion is DeletionMode.BATCH else "Single",
-            state="state: Absent\n  " if self.absent else "",
-            approval=f', "evenkeel/approve": "{self.approval}"' if self.approval else "",
-            hold=HOLD_MINUTES,
-            annotation=self.annotation,
-        )
-        return (self.lifecycle.added_to(text) if self.lifecycle else text).encode()
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,6 +72,11 @@ class SpecRepository:
         self.head = number
         self._remember_specs(self.now)
         return self.now
+
+    def accepts(self, desired: DesiredFleet) -> bool:
+        """Whether ``validate`` accepts a spec."""
+        file = SourceFile(f"{desired.scale_set}.yaml", desired.text)
+        return not compile_revision([file], (), _no_other_files, self._cache).broken
 
     def force_push(self, number: int) -> None:
         """Make an old commit the current one, as a forced push does."""
@@ -292,18 +197,3 @@ class MemorySource:
         if older == newer:
             return True
         return self._repository.commits[int(newer.id, 16)].follows(int(older.id, 16))
-
-
-def with_replicas(desired_fleet: DesiredFleet, replicas: int, rng: random.Random) -> DesiredFleet:
-    """Return the fleet with these replicas, or the nearest number that its traits allow, and draw new shares."""
-    changed = with_changes(desired_fleet, replicas=desired_fleet.traits.number(replicas))
-    return (
-        with_changes(changed, shares=desired_fleet.traits.draw_shares(rng))
-        if desired_fleet.traits.pools
-        else changed
-    )
-
-
-def with_changes(desired_fleet: DesiredFleet, **changes: object) -> DesiredFleet:
-    """Return the fleet with some fields changed."""
-    return replace(desired_fleet, **changes)  # type: ignore[arg-type]  # names of fields

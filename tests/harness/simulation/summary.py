@@ -7,8 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.harness.simulation.coverage import ENOUGH_SEEDS, not_covered
-from tests.harness.simulation.lifecycle import expected
+from tests.harness.simulation.coverage import ENOUGH_SEEDS, not_covered, pair_table, unmet_pairs
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +20,7 @@ class Outcome:
     calls: int = 0
     writes: int = 0
     sometimes: Counter[str] = field(default_factory=Counter)
+    pairs: Counter[str] = field(default_factory=Counter)
 
     @property
     def brief(self) -> str:
@@ -42,7 +42,7 @@ class Summary:
     took: float = 0.0
     cores: set[int] = field(default_factory=set)
     commits: set[str] = field(default_factory=set)
-    lifecycle: bool = False
+    pairs: Counter[str] = field(default_factory=Counter)
 
     @property
     def total(self) -> int:
@@ -56,16 +56,16 @@ class Summary:
         self.calls += one.calls
         self.writes += one.writes
         self.sometimes += one.sometimes
+        self.pairs += one.pairs
         if one.words:
             self.bad.append(one.seed)
 
     @property
     def missing(self) -> list[str]:
-        """Expected events that never happened; empty if there are too few seeds."""
-        if self.lifecycle:
-            enough = self.total >= expected.ENOUGH_SEEDS
-            return not_covered(self.sometimes, expected.EXPECTED) if enough else []
-        return not_covered(self.sometimes) if self.total >= ENOUGH_SEEDS else []
+        """Expected events and pairs of features that never happened; empty if there are too few seeds."""
+        if self.total < ENOUGH_SEEDS:
+            return []
+        return [*not_covered(self.sometimes), *unmet_pairs(self.pairs)]
 
     @property
     def is_good(self) -> bool:
@@ -81,6 +81,7 @@ class Summary:
     def lines(self) -> Iterator[str]:
         """Yield all numbers."""
         yield from (f"{count:9} {what}" for what, count in sorted(self.sometimes.items()))
+        yield from pair_table(self.pairs) if self.pairs else ()
         cores = " or ".join(str(one) for one in sorted(self.cores))
         yield (
             f"{self.total} seeds ({_range_text(self.ranges)}), {len(self.bad)} with violations; {self.took:.0f} s on "
@@ -115,17 +116,15 @@ class Summary:
             "calls": self.calls,
             "changes": self.writes,
             "sometimes": dict(sorted(self.sometimes.items())),
-        } | ({"lifecycle": True} if self.lifecycle else {})
+            "pairs": dict(sorted(self.pairs.items())),
+        }
 
 
 def sum_runs(documents: Iterable[dict[str, Any]]) -> Summary:
-    """Add up saved results. Raises ``ValueError`` if they contain a seed twice, or both kinds of worlds."""
+    """Add up saved results. Raises ``ValueError`` if they contain a seed twice."""
     whole = Summary([])
     for one in documents:
         seeds = range(one["first"], one["first"] + one["seeds"])
-        if whole.ranges and whole.lifecycle != one.get("lifecycle", False):
-            raise ValueError("lifecycle worlds and other runs need separate files")
-        whole.lifecycle = one.get("lifecycle", False)
         for other in whole.ranges:
             if twice := range(max(seeds.start, other.start), min(seeds.stop, other.stop)):
                 raise ValueError(f"seeds {_range_text([twice])} were run twice")
@@ -139,6 +138,7 @@ def sum_runs(documents: Iterable[dict[str, Any]]) -> Summary:
         whole.calls += one["calls"]
         whole.writes += one["changes"]
         whole.sometimes.update(one["sometimes"])
+        whole.pairs.update(one["pairs"])
     return whole
 
 

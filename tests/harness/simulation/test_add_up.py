@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.harness.simulation import add_up, run
+from tests.harness.simulation.coverage import ENOUGH_SEEDS
 from tests.harness.simulation.summary import Outcome, Summary, sum_runs
 
 if TYPE_CHECKING:
@@ -72,8 +73,8 @@ def test_duplicate_seeds_are_rejected() -> None:
 
 
 def test_missing_events_need_many_seeds() -> None:
-    """Missing events are reported only for several hundred seeds, also if they come from several runs."""
-    parts = [ran(first).document for first in range(0, 300, NUMBER_OF_SEEDS)]
+    """Missing events are reported only for some thousand seeds, also if they come from several runs."""
+    parts = [ran(first).document for first in range(0, ENOUGH_SEEDS, NUMBER_OF_SEEDS)]
     assert not sum_runs(parts[:-1]).missing
     assert "fault crash-before" in sum_runs(parts).missing
 

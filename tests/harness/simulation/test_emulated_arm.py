@@ -8,23 +8,25 @@ from collections import Counter
 
 import pytest
 
-from tests.harness.simulation.options import ARM_FAULTS, PROXY_FAULTS, draw
+from tests.harness.simulation.bugs.scripts import quiet_options
+from tests.harness.simulation.options import ARM_FAULTS, Fault
 from tests.harness.simulation.world import failure_report, simulate
 from tests.harness.source_files import ROOT
 
-SEEDS = (15304, 12642)
-"""Short runs that together show every kind of failure."""
+_FAULTS = {**dict.fromkeys(ARM_FAULTS, 0.03), Fault.NO_RESOURCES: 1.0, Fault.EDIT: 30.0}
 
 
 @pytest.mark.slow
 def test_faulty_answers_violate_no_invariant() -> None:
     """Late, cut, empty, damaged, lost and repeated answers violate no invariant, and every kind of them happens."""
     seen: Counter[str] = Counter()
-    for seed in SEEDS:
-        result = simulate(seed, draw(seed, arm=True))
+    for seed in range(10):
+        result = simulate(seed, quiet_options(600.0, seed=seed, arm=True, faults=_FAULTS))
         assert result.ok, failure_report(result)
         seen += result.record.sometimes
-    assert [kind for kind in ARM_FAULTS | PROXY_FAULTS if not seen[f"fault {kind}"]] == []
+        if seen["applied without response"] and all(seen[f"fault {kind}"] for kind in ARM_FAULTS):
+            break
+    assert [kind for kind in ARM_FAULTS if not seen[f"fault {kind}"]] == []
     assert seen["applied without response"]
 
 

@@ -12,9 +12,8 @@ from controller.core.model.reasons import Prevented
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario
 from tests.harness.simulation.guard_scenarios_in_pass import DURING_PASS
-from tests.harness.simulation.lifecycle.guard_scenarios import WAITS
-from tests.harness.simulation.options import draw
 from tests.harness.simulation.planted import BUGS
+from tests.harness.simulation.wait_scenarios import WAITS
 from tests.harness.simulation.world import failure_report, simulate
 
 IN_RANDOM_RUNS = {
@@ -30,18 +29,15 @@ IN_RANDOM_RUNS = {
 }
 """Runs of planted bugs, without the bug, in which a guard acts: name of the bug and seed."""
 OTHERS = 10
-NOT_SIMULATED = {
+WITHOUT_SCENARIO = {
     *(Prevented.NOT_ADMITTED, Prevented.SLOT, Prevented.IDENTITY, Prevented.NAMING),
     *(Prevented.OLD_SET, Prevented.NO_CONSENT, Prevented.NO_NAT_PORT),
     *(Prevented.WAVE, Prevented.FLEETS_ROLLING, Prevented.COST_LIMIT),
     *(Prevented.BUSY, Prevented.CLEANUP, Prevented.IDLE_UNKNOWN, Prevented.CANNOT_DEALLOCATE),
-    *(Prevented.NO_PROGRESS, Prevented.DEADLOCK, Prevented.PROMISE, Prevented.REPLACEMENT_STUCK),
+    *(Prevented.NO_PROGRESS, Prevented.DEADLOCK, Prevented.REPLACEMENT_STUCK),
+    Prevented.PATCHES_FAILED,
 }
-"""The simulation has no slots, admit hook, migration, NAT rules, waves, workers, prices or faults that last.
-
-The tests of these features show their reasons. Those of the last line have no scenario here: they are tested in
-``tests/features/lifecycle/test_lifecycle_progress.py``, and ``Promise`` also in ``test_promises.py`` beside it.
-"""
+"""The tests of their features show these reasons, and random runs most of them."""
 
 
 def check(scenario: GuardScenario, event: str) -> None:
@@ -103,7 +99,7 @@ def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
     for seed in (known, *range(OTHERS)):
         if seen[f"blocked: {guard}"]:
             break
-        result = simulate(seed, BUGS[bug].search.apply(draw(seed, plain=True)), BUGS[bug].script)
+        result = simulate(seed, BUGS[bug].search.options_of(seed), BUGS[bug].script)
         assert result.ok, failure_report(result)
         seen += result.record.sometimes
     return seen
@@ -112,7 +108,7 @@ def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
 def test_every_guard_has_a_scenario() -> None:
     """Every reason and every guard has a scenario."""
     waited_for = {reason for one in WAITS.values() for reason in one.reasons}
-    assert set(Prevented) - set(PREVENTED) - waited_for == {Prevented.APPROVAL, *NOT_SIMULATED}
+    assert set(Prevented) - set(PREVENTED) - waited_for == {Prevented.APPROVAL, *WITHOUT_SCENARIO}
     assert set(FreezeReason) - set(FROZEN) == {FreezeReason.NOT_READ_YET}
     covered = {*DURING_PASS, *IN_RANDOM_RUNS}
     assert {*WORDS, *CODES} <= covered

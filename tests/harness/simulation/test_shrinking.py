@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.kept_seeds import keep, kept_seeds
-from tests.harness.simulation.options import Coordination, Fault, Options, draw
+from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.planted import planted
 from tests.harness.simulation.shrinking import Broken, broken_by, shrink
 from tests.harness.simulation.spec_traits import Traits
@@ -21,14 +22,14 @@ def large_options() -> Options:
     """Return options with many faults and large values."""
     faults = dict.fromkeys(list(Fault)[::3], 0.1)
     wide = replace(
-        draw(1),
+        draw(1, plain=True),
         coordination=Coordination.LEASED,
         controllers=3,
         fleets=2,
         max_replicas=16,
         one_shots=True,
     )
-    return replace(wide, faults=faults, seconds=2400.0, list_lag=30.0, spot=True, resync=300.0)
+    return replace(wide, faults=faults, seconds=2400.0, list_lag=30.0, resync=300.0)
 
 
 def test_only_needed_faults_are_left() -> None:
@@ -94,7 +95,7 @@ def test_passing_options_are_not_shrunk() -> None:
 @pytest.mark.slow
 def test_planted_bug_is_shrunk() -> None:
     """With a planted bug, the shrunk options violate the same invariant with fewer faults in less time."""
-    options = draw(SEED_OF_A_PLANTED_BUG)
+    options = draw(SEED_OF_A_PLANTED_BUG, plain=True)
     with planted("one-member-too-many"):
         found = shrink(options, limit_seconds=20.0)
         assert found.broken.what
@@ -106,7 +107,7 @@ def test_planted_bug_is_shrunk() -> None:
 
 def test_second_finding_gets_its_own_file(tmp_path: Path) -> None:
     """If a seed finds a second bug, it is saved in a new file with both options."""
-    options = replace(draw(7), traits=Traits(pools=2, spare=1))
+    options = replace(draw(7), traits=Traits(pools=2, zone_cap=1))
     smaller = replace(draw(7), faults={})
     first = keep(options, "the first", tmp_path)
     second = keep(options, "the second", tmp_path, shrunken=smaller)

@@ -6,7 +6,8 @@ import pytest
 
 from tests.harness.simulation.planted import planted
 from tests.harness.simulation.soak import DayStats, SoakResult, options_of, soak
-from tests.harness.simulation.spec_repository import DesiredFleet, SpecRepository
+from tests.harness.simulation.spec_repository import SpecRepository
+from tests.harness.simulation.spec_text import DesiredFleet
 
 
 def growing(tasks: int) -> SoakResult:

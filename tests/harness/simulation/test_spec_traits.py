@@ -1,49 +1,46 @@
-"""Random specs with pools, quorums and limits are valid."""
+"""Random specs are valid, and say what their features and numbers ask for."""
 
 from __future__ import annotations
 
 import random
-from dataclasses import replace
 
-from tests.harness.simulation.options import draw
-from tests.harness.simulation.spec_repository import DesiredFleet, SpecRepository, with_replicas
-from tests.harness.simulation.spec_traits import Traits, draw_traits
-
-_SEEDS = range(300)
+from tests.harness.simulation.drawing import draw
+from tests.harness.simulation.spec_repository import SpecRepository
+from tests.harness.simulation.spec_text import DesiredFleet, with_replicas
+from tests.harness.simulation.spec_traits import FEATURES, Traits, with_feature
 
 
-def test_random_specs_are_valid() -> None:
-    """For any number of replicas, the spec is valid and wants that number or the nearest allowed one, in all pools together."""
-    for seed in _SEEDS:
-        traits, rng = draw_traits(seed), random.Random(seed)
-        spot = rng.choice(["", "Delete", "Deallocate"])
-        requested = rng.randrange(17)
-        desired_fleet = with_replicas(
-            DesiredFleet("web", "web", 1, spot=spot, traits=traits), requested, rng
-        )
-        repository = SpecRepository()
-        specs = repository.specs_of(repository.commit({"web.yaml": desired_fleet.text}, 0.0))
+def test_random_specs_want_their_numbers() -> None:
+    """A drawn spec is valid, and without autoscaling or spare VMs each pool wants its share of the replicas."""
+    for seed in range(60):
+        options = draw(seed)
+        desired = DesiredFleet("web", "web", 0, traits=options.traits)
+        size = options.replicas or options.max_replicas
+        desired, repository = with_replicas(desired, size, random.Random(seed)), SpecRepository()
+        specs = repository.specs_of(repository.commit({"web.yaml": desired.text}, 0.0))
         assert not specs.broken, (seed, specs.errors)
-        (fleet,) = specs.fleets
-        assert {pool.name: pool.replicas for pool in fleet.pools} == desired_fleet.numbers
-        assert fleet.replicas == desired_fleet.replicas == traits.number(requested)
-        assert abs(fleet.replicas - requested) <= 2
+        if not (options.traits.autoscale or options.traits.spare_zone):
+            assert {pool.name: pool.replicas for pool in specs.fleets[0].pools} == desired.numbers
 
 
-def test_a_third_of_the_runs_have_traits() -> None:
-    """A third of the runs have traits, each trait occurs, and searches for planted bugs have none."""
-    drawn = [replace(draw(seed).traits, extension=False) for seed in _SEEDS]
-    assert 70 <= sum(traits != Traits() for traits in drawn) <= 130
-    assert {name for traits in drawn for name in traits.names} == set(
-        Traits(
-            quorum="Warn",
-            pools=2,
-            max_skew=2,
-            block=True,
-            spare=0,
-            heavy="1",
-            excluded="2",
-            max_delete=1,
-        ).names
-    )
-    assert all(draw(seed, plain=True).traits == Traits() for seed in _SEEDS)
+def test_each_feature_changes_the_spec() -> None:
+    """Each feature but waves, which the config file has, shows in the text of a spec."""
+    for name in FEATURES.keys() - {"waves"}:
+        traits = with_feature(Traits(), name, random.Random(name), 3)
+        with_it, without = (
+            DesiredFleet("web", "web", 3, traits=found).text
+            for found in (traits, traits.without([name]))
+        )
+        assert with_it != without, name
+
+
+def test_features_go_with_what_they_need() -> None:
+    """Without a feature, those that need it are off too."""
+    traits = with_feature(Traits(pools=2), "keep_failed", random.Random(0), 3)
+    assert traits.without(["drain"]).names == ["pools", "health", "repair"]
+
+
+def test_plain_runs_have_no_features() -> None:
+    """The runs in which most planted bugs are searched have neither features nor events."""
+    runs = [draw(seed, plain=True) for seed in range(100)]
+    assert all(options.traits == Traits() and not options.events for options in runs)

@@ -7,6 +7,7 @@ import random
 import subprocess
 import sys
 from collections import Counter
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -18,20 +19,21 @@ from providers.base import ScaleSetRef
 from providers.errors import Forbidden
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.harness.simulation.bugs.scripts import SETTLE_SECONDS, quiet_options, set_replicas
-from tests.harness.simulation.coverage import EXPECTED, not_covered
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.event_loop import run as run_world
 from tests.harness.simulation.kept_seeds import KeptSeed, keep, kept_seeds
 from tests.harness.simulation.machine import NEVER
-from tests.harness.simulation.options import draw
+from tests.harness.simulation.options import Event, Fault
 from tests.harness.simulation.process import Process
 from tests.harness.simulation.request_rates import LISTS_IN_A_WINDOW
-from tests.harness.simulation.world import REPAIR_SECONDS, START, World, failure_report, simulate
+from tests.harness.simulation.spec_traits import Traits
+from tests.harness.simulation.world import START, World, failure_report, simulate
 from tests.harness.source_files import ROOT
 from tests.harness.thorough import one_in
 
 FAST = range(4)
-CHUNKS = one_in(16, range(4, 164, 10))
+CHUNKS = one_in(10, range(4, 304, 10))
 _SEEDS_IN_A_CHUNK = 10
 
 
@@ -58,12 +60,6 @@ def test_many_runs(first: int) -> None:
     check(first, _SEEDS_IN_A_CHUNK)
 
 
-def test_missing_events_are_returned() -> None:
-    """Expected events that were not counted are returned."""
-    assert not_covered({}) == sorted(EXPECTED)
-    assert not_covered({**dict.fromkeys(EXPECTED, 1), "torn trail": 0}) == ["torn trail"]
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("one", one_in(8, kept_seeds()), ids=lambda one: one.path.stem)
 def test_kept_seeds(one: KeptSeed) -> None:
@@ -76,7 +72,7 @@ def test_kept_seeds(one: KeptSeed) -> None:
 def test_saved_options_are_unchanged(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Saved options are read back unchanged."""
     place = tmp_path_factory.mktemp("seeds")
-    options = draw(7)
+    options = next(options for options in map(draw, range(99)) if options.closed)
     keep(options, "an example", place)
     (one,) = kept_seeds(place)
     assert (one.options, one.found) == (options, "an example")
@@ -99,6 +95,17 @@ def test_trace_is_the_same_in_other_processes(hash_seed: str) -> None:
         check=True,
     )
     assert run.stdout.split() == [simulate(seed).record.hash for seed in (3, 5)]
+
+
+@pytest.mark.slow
+def test_waves_respect_retry_after() -> None:
+    """A fleet that waits for an earlier wave does not read that one before the time that Azure has named."""
+    traits = Traits(health=True, update={"maxSurge": 2}, waves=True)
+    options = quiet_options(900.0, fleets=2, replicas=1, traits=traits, pace=20.0)
+    options = replace(options, events=((0.0, Event.GOOD_IMAGE),), faults={Fault.THROTTLED: 0.3})
+    result = simulate(2, replace(options, seed=2))
+    assert result.ok, failure_report(result)
+    assert result.record.sometimes["observation failed Throttled"]
 
 
 def test_list_budget_is_checked() -> None:
@@ -209,4 +216,4 @@ def test_meltdown_ends_after_repair() -> None:
     result = simulate(0, quiet_options(2000.0), script)
     assert result.ok, failure_report(result)
     assert result.record.sometimes[f"prevented {Prevented.MELTDOWN}"]
-    assert (result.converged_after or 0) > REPAIR_SECONDS
+    assert result.record.sometimes["ended with all work done"]

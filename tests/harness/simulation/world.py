@@ -1,30 +1,35 @@
 """The simulated world of one run: a region, a lease store, specs, controller processes, and the faults between them.
 
-``simulate(seed)`` runs it in three phases. First faults occur, and every change is checked against the invariants.
-Then all faults end, and every fleet must converge within a time limit. Then nothing may be written for a day.
+``simulate(seed)`` runs it in three phases. First faults and events occur, and every change is checked against the
+invariants. Then the faults end, and the work on each fleet must end too. Then nothing may be written for a day.
 """
 
 from __future__ import annotations
 
 import asyncio
+import itertools
 import random
 import shutil
-from collections import Counter
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from decimal import Decimal
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
-from controller.core.model.availability import CREATION_TIMEOUT
-from controller.core.model.serials import LATE_REQUEST
-from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
+from controller.core.acceptance.selector import parse_selector
+from controller.core.model.prices import PricedVm, Prices
+from controller.core.model.tags import HOLD
+from controller.core.model.waves import Policy, Wave
+from controller.core.requeue.schedule import next_pass
+from controller.engine.daemon import service, worker
 from controller.engine.lease.held_leases import LeaseTimes
-from controller.engine.services import NO_SERVICES, Services
-from controller.engine.system.clock import Clock
+from controller.engine.metric_sources import sampler
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.observe.waves import WaveReader
+from controller.engine.services import Services
 from controller.sources.base import SourceErrorCode
-from controller.spec.values import Fleet
-from providers.base import Provider, ScaleSetRef
+from providers.base import Priority, Provider, ScaleSetRef
 from providers.simulated.leases import LeaseTable
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
@@ -32,16 +37,22 @@ from providers.simulated.world.rng import SeededRng
 from providers.simulated.world.scenario import Scenario
 from providers.simulated.world.world import World as RegionWorld
 from tests.harness.simulation import event_loop as virtual
-from tests.harness.simulation import repairs
-from tests.harness.simulation.approval_tokens import tokens_for
+from tests.harness.simulation.bugs.bug import Bug, apply_bug
 from tests.harness.simulation.controllers import Controllers
+from tests.harness.simulation.disruption_checks import DisruptionChecker
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.emulated_arm import EmulatedArm
-from tests.harness.simulation.invariant_checks import InvariantChecker
-from tests.harness.simulation.invariants import authorization, convergence, reporting
+from tests.harness.simulation.ending import Ending
+from tests.harness.simulation.events import Events
+from tests.harness.simulation.hooks import SimulatedHooks
+from tests.harness.simulation.invariants import outcomes
+from tests.harness.simulation.lasting import LastingConditions
 from tests.harness.simulation.machine import scratch
-from tests.harness.simulation.options import Fault, Options, draw
+from tests.harness.simulation.neighbour import Neighbour
+from tests.harness.simulation.old_set import create_old_set
+from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.other_actors import OtherActors
-from tests.harness.simulation.permanent_errors import Denial
+from tests.harness.simulation.people import People
 from tests.harness.simulation.process import (
     Process,
     ProcessKilledError,
@@ -50,31 +61,38 @@ from tests.harness.simulation.process import (
 )
 from tests.harness.simulation.request_rates import Rates
 from tests.harness.simulation.spec_history import History
-from tests.harness.simulation.spec_repository import (
-    GUID,
-    DesiredFleet,
-    SpecRepository,
-    with_replicas,
-)
+from tests.harness.simulation.spec_repository import SpecRepository
+from tests.harness.simulation.spec_text import GUID, SIZES, DesiredFleet, with_replicas
 from tests.harness.simulation.trace import Record
+from tests.harness.simulation.workload import Workload
+
+if TYPE_CHECKING:
+    from controller.core.requeue.schedule import NextPass, PassSummary, Resync
+    from controller.engine.system.clock import Clock
+    from controller.spec.values import Fleet, PoolVersion
+    from tests.harness.simulation.permanent_errors import Denial
 
 Script: TypeAlias = "Callable[[World], Coroutine[Any, Any, None]]"
 """Scripted actions in a run, in addition to the random ones."""
 
 START = datetime(2026, 11, 21, 12, 0, tzinfo=UTC)
-QUIET_DAY_HOURS = (1, 3, 8, 12)
-"""Hours between the passes of the quiet day. Everything that expires within a day expires before one of them."""
-_HEARTBEAT_SECONDS = 30.0
+_HEARTBEAT_SECONDS, _SLOW_HEARTBEAT_SECONDS = 30.0, 600.0
 """Longer than the default: a fifth of all events in a run were heartbeats."""
-_SETTLE_SECONDS, _REPORT_SECONDS = 330.0, 870.0
-"""Time after convergence before the daemons' ``Ready`` conditions are checked, and time that they may need to report
-it."""
-_SEARCH_SECONDS = 4500.0
-"""Time in which a daemon searches for orphaned resources and marks them."""
-_UNAVAILABLE_SECONDS = 3600 + HALF_OPEN_TIME.total_seconds()
-REPAIR_SECONDS = (LATE_REQUEST + CREATION_TIMEOUT).total_seconds()
-"""Time after the end of the faults at which unhealthy VMs are repaired. Creations have reached their timeout by
-then."""
+_START_SECONDS = 900.0
+_LONGEST_PAUSE = 600.0
+_WAVES = Policy((Wave(parse_selector("app=web"), text="app=web"),))
+_PRICES = Prices(
+    "USD",
+    {
+        ("westeurope", PricedVm(size.lower(), priority, is_windows)): Decimal(price)
+        for size in SIZES
+        for priority, price in ((Priority.REGULAR, "1"), (Priority.SPOT, "0.5"))
+        for is_windows in (False, True)
+    },
+    "prices.json",
+    START,
+    START,
+)
 _STEP = 10.0
 _PAGE = 3
 """VMs on a page of a list in runs with ARM, so that most lists have several pages, and one of them can fail."""
@@ -102,7 +120,7 @@ class World:
         self._loop = asyncio.get_running_loop()
         self.options = options
         self.directory = directory
-        self.heartbeat_seconds = _HEARTBEAT_SECONDS
+        self.heartbeat_seconds = _SLOW_HEARTBEAT_SECONDS if options.pace else _HEARTBEAT_SECONDS
         self.start = START
         self.rng = random.Random(f"world {options.seed}")
         self.record = Record()
@@ -115,11 +133,20 @@ class World:
         self.terms = LeaseTimes(options.lease_seconds)
         self.repository = SpecRepository()
         self.second_repository = SpecRepository(error=SourceErrorCode.EMPTY)
-        self.checker = InvariantChecker(self)
+        self.checker = DisruptionChecker(self)
         self.history = History(self)
         self.rates = Rates(self)
         self.actors = OtherActors(self)
+        self.hooks = SimulatedHooks(self)
+        self.workload = Workload(self)
+        self.people = People(self)
+        self.lasting = LastingConditions(self)
+        self.neighbour = Neighbour(self)
+        self.events = Events(self)
         self.controllers = Controllers(self)
+        self.ending = Ending(self)
+        self.may_lack_templates = options.coordination is Coordination.NONE
+        self.template_stores: dict[str, MemoryTemplateStore] = {}
         self.faults_enabled = True
         self.finished = asyncio.Event()
         self.holders: dict[Process, str] = {}
@@ -169,10 +196,38 @@ class World:
         """Return a provider for a process with this clock."""
         return SimulatedProvider(self.region) if self._arm is None else self._arm.adapter(clock)
 
-    def services(self, host: str) -> Services:
-        """Return the hooks and the template store of a host: none, except in lifecycle worlds."""
-        del host
-        return NO_SERVICES
+    def services(self, host: str, provider: Provider, clock: Clock) -> Services:
+        """Return what a process has besides its provider. With leases, all hosts share one store of templates."""
+        is_shared = self.options.coordination is not Coordination.NONE or host == "quiet"
+        store = self.template_stores.setdefault(
+            "host-0" if is_shared else host, MemoryTemplateStore()
+        )
+        waves = WaveReader(_WAVES, provider, clock) if self.options.traits.waves else None
+        prices = None if self.options.traits.cost is None else _PRICES
+        return Services(self.hooks, store, prices=prices, waves=waves)
+
+    def stored_templates(self, ref: ScaleSetRef) -> tuple[PoolVersion, ...]:
+        """Return the templates that a command on the first host finds."""
+        return self.template_stores.get("host-0", MemoryTemplateStore()).versions.get(
+            ref.id.lower(), ()
+        )
+
+    def least_pause(self, fraction: float) -> float:
+        """Return the least time between passes: after the faults it grows while nothing happens, so that waiting is cheap."""
+        if self.faults_enabled or self.now < self.ending.began:
+            return self.options.pace * (1 + fraction / 4)
+        idle = self.now - max(self.ending.began, *self.ending.changed_at.values())
+        return max(self.options.pace * (1 + fraction / 4), min(idle / 4, _LONGEST_PAUSE))
+
+    def _next_pass(self, summary: PassSummary, resync: Resync, fraction: float) -> NextPass:
+        found = next_pass(summary, resync, fraction)
+        return replace(found, seconds=max(found.seconds, self.least_pause(fraction)))
+
+    @property
+    def pool_was_refused(self) -> bool:
+        """Whether Azure may have refused a request for the backend pool."""
+        seen = self.record.sometimes
+        return bool(seen[f"fault {Fault.FORBIDDEN}"] or seen["refused Locked"])
 
     def was_applied(self) -> bool:
         """Whether the change that has just failed was applied, and only its response was lost."""
@@ -197,6 +252,15 @@ class World:
     def refs(self) -> list[ScaleSetRef]:
         """All scale sets with a fleet."""
         return [ScaleSetRef(GUID, "sim-rg", name, "westeurope") for name in sorted(self.desired)]
+
+    def specs_of(self, ref: ScaleSetRef) -> list[Fleet]:
+        """Return all specs that a fleet has had."""
+        return [fleet for fleet in self.repository.known.values() if fleet.ref.name == ref.name]
+
+    def spec_of(self, ref: ScaleSetRef) -> Fleet | None:
+        """Return the present spec of a fleet; None if it is missing or invalid."""
+        fleets = self.repository.specs_of(self.repository.now).fleets
+        return next((fleet for fleet in fleets if fleet.ref.name == ref.name), None)
 
     def record_commit(self) -> None:
         """Record the specs of the current commit: since when they are valid, their previous versions, and double claims."""
@@ -259,6 +323,9 @@ class World:
     def forget_host(self, host: str) -> None:
         """A host has lost its state directory: it knows only what Azure and the specs say."""
         self.checker.evidence[host].lose()
+        if self.options.coordination is not Coordination.LEASED:
+            self.template_stores.pop(host, None)
+            self.may_lack_templates = True
         self._acted = {key: last for key, last in self._acted.items() if key[0] != host}
 
     def approved(self, fleet: Fleet) -> bool:
@@ -291,22 +358,49 @@ class World:
         self.record.add_violation(invariant, self.now, words)
         self.finished.set()
 
+    def report_all(self, invariant: str, words: Iterable[str]) -> None:
+        """Report each of these violations."""
+        for violation in words:
+            self.report(invariant, violation)
+
     # ---- the run
 
     async def run(self, script: Script | None = None) -> Result:
-        """Run all phases."""
-        self._first_specs()
-        self.controllers.start()
-        await self.inject_faults(script)
-        if self.options.revert_specs:
-            self.restore_previous_specs()
-        after = None
-        if not self.record.violations:
-            after = await self.converge()
-        if not self.record.violations:
-            await self._check_quiet_day()
-        await self.controllers.stop()
+        """Run all phases. Daemons wake up less often than they would, to keep runs cheap."""
+        slower = [(worker, "next_pass", self._next_pass)]
+        if self.options.pace:
+            slower += [(service, "CHECK_SECONDS", 120.0), (sampler, "INTERVAL_SECONDS", 80.0)]
+        with apply_bug(Bug("daemons wake up less often", tuple(slower))):
+            self.commit_first_specs()
+            workload = start_task(None, self.workload.run())
+            self.faults_enabled = False
+            self.controllers.start()
+            if self.options.events:
+                await self._wait_for_first_vms()
+            await self.inject_faults(script)
+            if self.options.revert_specs:
+                self.restore_previous_specs()
+            after = None if self.record.violations else await self.ending.converge()
+            if not self.record.violations:
+                await self.ending.check_orphans_are_marked()
+            await self.controllers.stop()
+            workload.cancel()
+            if not self.record.violations:
+                await self.ending.check_calm()
         return Result(self.options, self.record, self.now, after)
+
+    async def _wait_for_first_vms(self) -> None:
+        """Wait until the fleets have their VMs. Events should meet a migration before it has ended."""
+
+        def has_started(ref: ScaleSetRef) -> bool:
+            fleet, now = self.spec_of(ref), self.checker.moment(ref)
+            assert fleet is not None
+            is_done = not any(outcomes.differences(outcomes.Situation(self, fleet, now)))
+            return bool(now.set_tags) and (is_done or fleet.migration is not None)
+
+        await self.until(lambda: all(map(has_started, self.refs)), _START_SECONDS)
+        for fleet in filter(None, map(self.spec_of, self.refs)):
+            self.checker.remember_spread(fleet)
 
     async def inject_faults(self, script: Script | None = None) -> None:
         """Let the faults of the options occur for the time that the options set."""
@@ -317,8 +411,9 @@ class World:
             for fault, action in self.actors.actions.items()
             if self.options.strength(fault)
         ]
+        tasks += [start_task(None, self.events.run())]
         tasks += [start_task(None, script(self))] if script else []
-        await self._until(lambda: False, self.options.seconds)
+        await self.until(lambda: False, self.options.seconds)
         self.faults_enabled = False
         for task in tasks:
             task.cancel()
@@ -326,27 +421,21 @@ class World:
             if task.done() and not task.cancelled() and task.exception() is not None:
                 raise task.exception()  # type: ignore[misc]  # an error in the simulation itself
 
-    def _first_specs(self) -> None:
+    def commit_first_specs(self) -> None:
+        """Commit a spec for each fleet, and create the scale sets from which they migrate."""
         options = self.options
         for name in ["web", "workers"][: options.fleets]:
-            self.desired[name] = DesiredFleet(
-                name=name,
-                scale_set=name,
-                replicas=self.rng.randrange(1, options.max_replicas + 1),
-                deletion=options.deletion,
-                spot=self.rng.choice(["Delete", "Deallocate"]) if options.spot else "",
-                traits=options.traits,
-            )
-            self.desired[name] = self.first_spec(self.desired[name])
+            empty = DesiredFleet(name, name, 0, options.deletion, traits=options.traits)
+            replicas = options.replicas or self.rng.randrange(1, options.max_replicas + 1)
+            sizes = (with_replicas(empty, count, self.rng) for count in itertools.count(replicas))
+            self.desired[name] = next(filter(self.repository.accepts, sizes))
+        for ref in self.refs if options.traits.migration else ():
+            create_old_set(self.region.world, ref, self.desired[ref.name].replicas)
         files = {f"{name}.yaml": desired_fleet.text for name, desired_fleet in self.desired.items()}
         self.repository.commit(files, 0.0)
         self.record_commit()
 
-    def first_spec(self, desired_fleet: DesiredFleet) -> DesiredFleet:
-        """Complete the first spec of a fleet."""
-        return with_replicas(desired_fleet, desired_fleet.replicas, self.rng)
-
-    async def _until(self, condition: Callable[[], bool], seconds: float) -> bool:
+    async def until(self, condition: Callable[[], bool], seconds: float) -> bool:
         """Wait until a condition is true. Return False if the time is over or an invariant was violated."""
         end = self.now + seconds
         while self.now < end and not self.finished.is_set():
@@ -364,118 +453,51 @@ class World:
                 self.record.hit("specs reverted")
 
     def heal(self) -> None:
-        """End all faults: remove locks and holds, fix and approve the specs, and resume the processes."""
-        repairs.end_faults(self, self._no_faults)
+        """End all faults: fix the files of the specs, remove locks and holds, and resume the processes."""
+        self.end_faults()
         self.denied.clear()
         for name, desired_fleet in self.desired.items():
-            self.desired[name] = replace(desired_fleet, absent=False, approval="")
+            self.desired[name] = replace(desired_fleet, absent=False)
         self.fix_specs()
-        self.approve_specs()
         self.controllers.heal()
 
-    def approve_specs(self) -> None:
-        """Commit approvals of everything that the specs ask for."""
-        for fleet in [self.repository.known[digest] for digest in self.digests_now]:
-            self.approvals.add(fleet.spec_digest)
-            self.desired[fleet.ref.name] = replace(
-                self.desired[fleet.ref.name],
-                approval=tokens_for(self.region, fleet, every=self.options.has_unusual_edits),
-            )
-        self.fix_specs()
-
-    def bound_seconds(self) -> float:
-        """Time limit for convergence: the sum of the longest waits, and half of it again."""
-        waits = (
-            2 * self.options.resync
-            + LATE_REQUEST.total_seconds()
-            + CREATION_TIMEOUT.total_seconds()
-            + 3 * self.terms.lease_seconds
-            + _UNAVAILABLE_SECONDS
-            + 2 * self.options.max_replicas * 15
-            + 10 * 60
+    def end_faults(self, *, ends_illnesses: bool = False) -> None:
+        """End the faults of the region, except lasting conditions and bad templates. Unhealthy VMs recover at their own time."""
+        region, was = self.region.world, self.region.scenario
+        region.run_due_events()
+        left = replace(
+            self._no_faults,
+            bad_templates=was.bad_templates,
+            unhealthy=() if ends_illnesses else was.unhealthy,
+            maintenance=was.maintenance,
         )
-        return 1.5 * waits
+        self.region.use(self.lasting.added_to(left))
+        region.own_locks[:] = [
+            lock for lock in region.own_locks if self.lasting.keeps_lock(lock.name)
+        ]
+        self.actors.rare.end()
+        for vm in [vm for vm in region.vms if HOLD in vm.tags]:
+            region.store(replace(vm, tags=_without_hold(vm.tags), etag=vm.etag + 1))
+        for key, orphan in list(region.orphans.items()):
+            region.orphans[key] = replace(orphan, tags=_without_hold(orphan.tags))
 
-    async def converge(self) -> float | None:
-        """End the faults and wait until all fleets have converged. Return the seconds; None if they exceed the limit."""
-        self.heal()
-        began = self.now
-        repair = asyncio.get_running_loop().call_later(REPAIR_SECONDS, repairs.repair_vms, self)
-        end = began + self.bound_seconds()
-        converged = await self._until(self.is_converged, 2 * REPAIR_SECONDS)
-        while not converged and self.now < end and not self.finished.is_set():
-            # Each approval is valid once, so a fleet can wait for several in a row.
-            self.approve_specs()
-            converged = await self._until(self.is_converged, min(REPAIR_SECONDS, end - self.now))
-        repair.cancel()
-        if not converged and not self.record.violations:
-            self._report_all("I18", convergence.reverted_spec_applied(self.checker))
-            self._report_all("I20", convergence.converges(self.checker, self.bound_seconds()))
-        self.reverted.clear()
-        return self.now - began if converged else None
 
-    async def _check_quiet_day(self) -> None:
-        """Check the invariants for a day without changes, and after it."""
-        await self._until(lambda: False, _SETTLE_SECONDS)
-        # Azure may have sent a Retry-After of 15 minutes.
-        await self._until(
-            lambda: not any(reporting.readiness_at_rest(self.checker)), _REPORT_SECONDS
-        )
-        self._report_all("I21", reporting.readiness_at_rest(self.checker))
-        await self._until(
-            lambda: not any(convergence.orphans_are_marked(self.checker)), _SEARCH_SECONDS
-        )
-        self._report_all("I22", convergence.orphans_are_marked(self.checker))
-        await self.controllers.stop()
-        repairs.repair_vms(self)
-        await self.controllers.passes_until_quiet()
-        before = self.record.writes_without_renewals
-        for hours in QUIET_DAY_HOURS:
-            await virtual.pass_time(hours * 3600.0)
-            await self.controllers.one_pass()
-        self._report_all("I20", convergence.stays_converged(self.checker, before))
-        self._report_all("I22", convergence.no_orphans(self.checker))
-        hosts = [machine.name for machine in self.controllers.machines]
-        self._report_all("I17", convergence.audit_chains_intact(self.checker, hosts))
-        for host in hosts:
-            self._report_all("I24", authorization.no_false_results(self.checker, host))
-        self._report_all("I21", convergence.reports_converged(self.controllers.reports))
-        self._report_all(
-            "I16", convergence.no_phantom_drift(self.checker, self.controllers.reports)
-        )
-
-    def _report_all(self, invariant: str, words: Iterable[str]) -> None:
-        for one in words:
-            self.report(invariant, one)
-
-    def is_converged(self) -> bool:
-        """Whether the region matches the specs."""
-        self.region.world.run_due_events()
-        return not any(convergence.unconverged(self.checker, self.refs))
-
-    def has_replicas(self, ref: ScaleSetRef) -> bool:
-        """Whether a fleet has the desired number of VMs, in each pool."""
-        desired_fleet = self.desired[ref.name]
-        if desired_fleet.traits.pools:
-            return self.checker.in_pools(ref) == +Counter(desired_fleet.numbers)
-        return len(self.checker.active_members(ref)) == desired_fleet.replicas
+def _without_hold(tags: Mapping[str, str]) -> dict[str, str]:
+    return {name: text for name, text in tags.items() if name != HOLD}
 
 
 def _asks_for(fleet: Fleet) -> tuple[object, ...]:
-    return fleet.ref, fleet.absent, {pool.name: pool.replicas for pool in fleet.pools}
+    return fleet.ref, fleet.absent, [(pool.replicas, pool.autoscale) for pool in fleet.pools]
 
 
 def simulate(seed: int, options: Options | None = None, script: Script | None = None) -> Result:
     """Run a seed. ``script`` adds scripted actions to the random ones."""
     options = options or draw(seed)
     directory = scratch()
-    from tests.harness.simulation.lifecycle.world import LifecycleWorld
 
     async def work() -> Result:
         install_task_factory(asyncio.get_running_loop())
-        return await (LifecycleWorld if options.lifecycle else World)(options, directory).run(
-            script
-        )
+        return await World(options, directory).run(script)
 
     try:
         return virtual.run(random.Random(f"order {seed}"), work)
@@ -492,7 +514,6 @@ def failure_report(result: Result) -> str:
             result.options.text,
             "the end of its trace:",
             *(f"  {line}" for line in list(result.record.lines)[-60:]),
-            f"repeat: make simulate SEEDS=1 FIRST={result.options.seed}"
-            + " LIFECYCLE=1" * bool(result.options.lifecycle),
+            f"repeat: make simulate SEEDS=1 FIRST={result.options.seed}",
         ]
     )

@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from controller.core import plan
 from controller.core.gate import rules
-from tests.harness.simulation.lifecycle.drawing import draw_lifecycle
+from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.options import Fault, Options
 from tests.harness.source_files import OWN_PACKAGES
 
 if TYPE_CHECKING:
-    from tests.harness.simulation.lifecycle.settings import Lifecycle
     from tests.harness.simulation.world import Script
 
 _WORLDS_PER_SEED = 10_000
@@ -30,21 +29,22 @@ class Search:
     """Options of the runs in which a bug is searched, for bugs that show too rarely in ordinary runs.
 
     ``faults`` and ``overrides`` replace what the seed draws, within the range that can be drawn. ``exclusive``: no
-    faults besides these. ``options`` replaces everything except the seed. ``lifecycle`` selects among random
-    lifecycle worlds instead.
+    faults besides these. ``options`` replaces everything except the seed. These runs have neither features nor events.
+    ``where`` selects among the runs of ``make simulate`` instead.
     """
 
     faults: Mapping[Fault, float] = field(default_factory=dict)
     overrides: Mapping[str, Any] = field(default_factory=dict)
     exclusive: bool = False
     options: Options | None = None
-    lifecycle: Callable[[Lifecycle], bool] | None = None
+    where: Callable[[Options], bool] | None = None
 
-    def apply(self, drawn: Options) -> Options:
+    def options_of(self, seed: int) -> Options:
         """Return the options for a seed."""
-        if self.lifecycle is not None:
-            worlds = map(draw_lifecycle, itertools.count(drawn.seed * _WORLDS_PER_SEED))
-            return next(one for one in worlds if one.lifecycle and self.lifecycle(one.lifecycle))
+        if self.where is not None:
+            first = seed if self is EVERY_RUN else seed * _WORLDS_PER_SEED
+            return next(filter(self.where, map(draw, itertools.count(first))))
+        drawn = draw(seed, plain=True)
         if self.options is not None:
             return replace(self.options, seed=drawn.seed)
         faults = {} if self.exclusive else drawn.faults
@@ -52,16 +52,22 @@ class Search:
 
 
 DEFAULT_SEARCH = Search()
+EVERY_RUN = Search(where=lambda _: True)
+"""The runs of ``make simulate``, seed by seed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Bug:
-    """A bug: its description, the patches that cause it, and the runs in which it is searched."""
+    """A bug: its description, the patches that cause it, and the runs in which it is searched.
+
+    With ``breaks``, only a violation of one of these invariants counts as finding it.
+    """
 
     description: str
     patches: tuple[Patch, ...]
     search: Search = DEFAULT_SEARCH
     script: Script | None = None
+    breaks: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         for owner, name, _ in self.patches:

@@ -1,4 +1,4 @@
-"""Bugs in rollouts, drains, repairs and operations. They are searched for in lifecycle worlds."""
+"""Bugs in rollouts, drains, repairs and operations."""
 
 from __future__ import annotations
 
@@ -21,29 +21,29 @@ from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, steps
 from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, without_rules
 from tests.harness.simulation.bugs.planning import NO_GUARD
-from tests.harness.simulation.lifecycle.settings import Event
+from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from tests.harness.simulation.lifecycle.settings import Lifecycle
+    from tests.harness.simulation.options import Options
 
 
 def _worlds(*events: Event, having: str = "", replicas: int = 1) -> Search:
-    """Search in the random worlds with exactly these events, a word in their blocks, and at least this many VMs."""
+    """Search in the random runs with exactly these events, a word in their features, and at least this many VMs."""
 
-    def fits(one: Lifecycle) -> bool:
-        has_events = not events or set(events) == {event for _, event in one.events}
-        return has_events and having in str(one.blocks) and one.replicas >= replicas
+    def fits(options: Options) -> bool:
+        has_events = not events or set(events) == {event for _, event in options.events}
+        return has_events and having in str(options.traits.words) and options.replicas >= replicas
 
-    return Search(lifecycle=fits)
+    return Search(where=fits)
 
 
-def _deletes_two_at_once(one: Lifecycle) -> bool:
-    update = one.blocks["update"]
+def _deletes_two_at_once(options: Options) -> bool:
+    update = options.traits.update or {}
     has_two = update.get("maxSurge") == 2 and not update["steps"]
-    is_rollout = [event for _, event in one.events] == [Event.GOOD_IMAGE]
-    return has_two and is_rollout and "drain" not in one.blocks and one.replicas > 1
+    is_rollout = [event for _, event in options.events] == [Event.GOOD_IMAGE]
+    return has_two and is_rollout and not options.traits.drain and options.replicas > 1
 
 
 def _nothing(*_: Any) -> None:
@@ -101,7 +101,7 @@ BUGS: Mapping[str, Bug] = {
             (Ledger, "after", _counts_nothing),
             NO_GUARD,
         ),
-        Search(lifecycle=_deletes_two_at_once),
+        Search(where=_deletes_two_at_once),
     ),
     "young-vms-expire": Bug(
         "every VM is replaced as expired, whatever its age",

@@ -26,6 +26,7 @@ from tests.harness.simulation.bugs.scripts import (
     quiet_options,
 )
 from tests.harness.simulation.options import Fault
+from tests.harness.simulation.spec_traits import Traits
 
 _CHANGE = scaling._change
 _GROW, _SHRINK = spread.grow, spread.shrink
@@ -106,7 +107,7 @@ _LOCKS = Search(
 _HOLDS = Search({Fault.HOLD: 10.0, Fault.EDIT: 40.0}, {"max_replicas": 5})
 _STALE = Search(
     {Fault.STALE: 0.5, Fault.FOREIGN_EDIT: 8.0, Fault.EVICTION: 6.0, Fault.EDIT: 40.0},
-    {"list_lag": 60.0, "max_replicas": 8, "spot": True, "seconds": 2400.0},
+    {"list_lag": 60.0, "max_replicas": 8, "traits": Traits(spot="Deallocate"), "seconds": 2400.0},
     exclusive=True,
 )
 _LATE = Search(
@@ -116,7 +117,7 @@ _LATE = Search(
 )
 _SPOT = Search(
     {Fault.EVICTION: 6.0, Fault.TRANSIENT: 0.2, Fault.LOST_BEFORE: 0.2, Fault.LOCK: 20.0},
-    {"spot": True, "seconds": 2400.0},
+    {"traits": Traits(spot="Deallocate"), "seconds": 2400.0},
     exclusive=True,
 )
 _UNHEALTHY = Search(
@@ -126,7 +127,7 @@ _UNHEALTHY = Search(
 )
 LARGE = Search({Fault.EDIT: 40.0}, {"max_replicas": 16, "seconds": 2400.0}, exclusive=True)
 """Large fleets, whose scale-in needs an approval."""
-_EDITS = Search({Fault.EDIT: 40.0}, {"max_replicas": 8, "spot": False}, exclusive=True)
+_EDITS = Search({Fault.EDIT: 40.0}, {"max_replicas": 8}, exclusive=True)
 
 BUGS: Mapping[str, Bug] = {
     # How many.

@@ -21,7 +21,6 @@ from providers.simulated.world.scenario import (
 )
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.invariants.convergence import reverted_spec_applied
 from tests.harness.simulation.options import Coordination, Options
 from tests.harness.simulation.permanent_errors import Denial
 
@@ -45,7 +44,6 @@ def quiet_options(seconds: float = 1200.0, **changes: Any) -> Options:
         fleets=1,
         max_replicas=16,
         deletion=DeletionMode.BATCH,
-        spot=False,
         list_lag=0.0,
         resync=60.0,
         lease_seconds=45,
@@ -302,5 +300,5 @@ async def earlier_replicas_restored(world: World) -> None:
     set_replicas(world, web=4)
     world.reverted.add("web")
     await pass_time(2 * SETTLE_SECONDS)
-    for words in reverted_spec_applied(world.checker):
-        world.report("I18", words)
+    if count_members(world, "web") != 4:
+        world.report("I18", f"reverted to 4 replicas, and there are {count_members(world, 'web')}")

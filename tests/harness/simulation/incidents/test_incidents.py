@@ -11,7 +11,6 @@ import pytest
 
 from tests.harness.simulation.bugs.bug import apply_bug
 from tests.harness.simulation.incidents.reproduce import reproduce
-from tests.harness.simulation.options import draw
 from tests.harness.simulation.planted import BUGS, detect, planted
 from tests.harness.simulation.world import failure_report, simulate
 
@@ -44,7 +43,7 @@ def test_outdated_plan() -> None:
     Here processes are paused during a pass until others have their leases. The lease is checked again before each
     change.
     """
-    result = reproduce("lease-not-checked", seed=4)
+    result = reproduce("lease-not-checked")
     assert result.guarded.sometimes["fault pause"]
     assert result.found.what.startswith("I6 ")
 
@@ -56,7 +55,7 @@ def test_unreadable_source() -> None:
     """
     result = reproduce("unreadable-source-is-empty")
     assert result.guarded.sometimes["freeze SourceUnreadable"]
-    assert result.found.what.startswith("I10 ")
+    assert result.found.what.startswith(("I10 ", "I27 "))
 
 
 def test_all_fleets_shrink() -> None:
@@ -87,7 +86,7 @@ def test_foreign_vm_with_our_name() -> None:
     """
     result = reproduce("foreign-vm-counts-as-ours")
     assert result.guarded.sometimes["applied delete"]
-    assert result.found.what.startswith(("I3 ", "I10 "))
+    assert result.found.what.startswith(("I3 ", "I10 ", "I27 "))
 
 
 def test_scale_set_with_vms_is_not_deleted() -> None:
@@ -140,7 +139,7 @@ def test_crashing_spec() -> None:
     bug = BUGS["reader-crash-not-handled"]
     reading, _error_handling = bug.patches
     with apply_bug(replace(bug, patches=(reading,))):
-        guarded = simulate(0, bug.search.apply(draw(0, plain=True)), bug.script)
+        guarded = simulate(0, bug.search.options_of(0), bug.script)
     assert guarded.ok, failure_report(guarded)
     assert guarded.record.sometimes["freeze SourceUnreadable"]
     found = detect("reader-crash-not-handled", 0)
@@ -165,14 +164,14 @@ def test_bug_in_planner() -> None:
     a bug.
     """
     name = "one-member-too-few"
-    options = BUGS["one-member-too-few-unguarded"].search.apply(draw(0, plain=True))
+    options = BUGS["one-member-too-few-unguarded"].search.options_of(0)
     with planted(name):
         guarded = simulate(0, options, BUGS["one-member-too-few-unguarded"].script)
     assert {violation.invariant for violation in guarded.record.violations} == {"I9"}
     assert "the guard rejected" in guarded.record.violations[0].words
     assert not guarded.record.sometimes["applied delete"]
     result = reproduce("one-member-too-few-unguarded")
-    assert result.found.what.startswith("I10 ")
+    assert result.found.what.startswith(("I10 ", "I27 "))
 
 
 def test_phantom_drift() -> None:

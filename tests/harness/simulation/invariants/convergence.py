@@ -8,49 +8,20 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
-from providers.simulated.world.lifecycle import Phase
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from controller.engine.pass_report import PassReport
-    from providers.base import ScaleSetRef
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
 
-_UP = frozenset({Phase.RUNNING, Phase.DEGRADED})
-
-
-def unconverged(truth: GroundTruth, refs: Iterable[ScaleSetRef]) -> Iterator[str]:
-    """I20: each fleet has the desired number of VMs, and all run except those that others have stopped."""
-    for ref in refs:
-        active, desired_fleet = truth.active_members(ref), truth.world.desired[ref.name]
-        if not truth.world.has_replicas(ref) or any(
-            one.life.phase not in _UP and not truth.has_foreign_change(one.name) for one in active
-        ):
-            there = ", ".join(f"{one.name} {one.life.phase}" for one in truth.members(ref))
-            wanted = desired_fleet.numbers if desired_fleet.traits.pools else desired_fleet.replicas
-            yield f"{ref.name} wants {wanted}: {there or 'no VMs'}"
-
-
-def converges(truth: GroundTruth, seconds: float) -> Iterator[str]:
-    """I20: after the faults have ended, every fleet converges within the time limit."""
-    truth.world.region.world.run_due_events()
-    for words in unconverged(truth, truth.world.refs):
-        yield f"not converged after {seconds:.0f} s: {words}"
-
 
 def stays_converged(truth: GroundTruth, writes: int) -> Iterator[str]:
-    """I20: after convergence, only records of controllers are renewed, and every fleet stays converged.
-
-    ``writes`` is the earlier count without renewals.
-    """
+    """I20: after convergence, only records of controllers are renewed. ``writes`` is the earlier count without renewals."""
     now = truth.world.record.writes_without_renewals
     if now != writes:
         yield f"{now - writes} writes after convergence"
-    truth.world.region.world.run_due_events()
-    for words in unconverged(truth, truth.world.refs):
-        yield f"no longer converged: {words}"
 
 
 def renews_record(truth: GroundTruth, change: Change) -> bool:
@@ -123,10 +94,3 @@ def no_orphans(truth: GroundTruth) -> Iterator[str]:
     left = [one for one in orphans if parse_orphan_mark(one.tags) and truth.is_leak(one)]
     if left:
         yield f"{len(left)} orphaned resources after a day, such as {left[0].id}"
-
-
-def reverted_spec_applied(truth: GroundTruth) -> Iterator[str]:
-    """I18: after a spec was reverted, its fleet converges to the earlier version."""
-    refs = [ref for ref in truth.world.refs if ref.name in truth.world.reverted]
-    for words in unconverged(truth, refs):
-        yield f"reverted to an earlier spec, {words}"

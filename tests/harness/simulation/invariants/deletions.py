@@ -107,7 +107,7 @@ def scale_in_keeps_replicas(
         and name in was
         and was[name].life.phase is not Phase.DELETING
     ]
-    wanted = truth.wanted(intent.fleet)
+    wanted = change.wanted
     sent_at, later = truth.deletions_sent.get(change.ref.id, (0.0, wanted))
     if sent_at > change.fenced_at:
         wanted = {pool: min(count, later.get(pool, count)) for pool, count in wanted.items()}

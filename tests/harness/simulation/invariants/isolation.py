@@ -21,12 +21,20 @@ _OWN_SPEC_REASONS = frozenset(
     }
 )
 """Reasons of freezes that are caused by the fleet's own spec."""
+_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied"})
 
 
 def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> None:
-    """I15: no change is made for a spec that was not valid in the last commit that its process had read."""
+    """I15: no change is made for a spec that was not valid in the last commit that its process had read.
+
+    A fleet with ``autoscale`` still grows by its last valid spec.
+    """
     intent = change.intent
     if intent is None or intent.fleet is None:
+        return
+    if intent.fleet.pools[0].autoscale and (
+        change.verb == "putGroup" or set(intent.reasons.values()) <= _GROWTH
+    ):
         return
     observation_received = truth.view(process, change.ref).pass_started_at
     valid = truth.world.history.valid(process, observation_received)

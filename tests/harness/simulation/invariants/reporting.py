@@ -12,7 +12,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
 from controller.core.model.tags import LEAVING
-from providers.base import PowerState
+from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,6 +43,10 @@ _CONDITION_OF = {
 _NOT_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 """Reasons why a fleet is not ready although all VMs run: they differ from the spec in something that Evenkeel never changes."""
 _OUT_OF_SERVICE = frozenset({Stage.DRAINING, Stage.IN_PROGRESS, Stage.RESTORING})
+_WHILE_READY = frozenset({"WarmPool", "QuarantineEnded"})
+"""Reasons of steps for VMs that are no members."""
+_INABILITIES = frozenset({"ChangesStopped", "Unreachable"})
+"""Reasons of a process that cannot act."""
 _FREEZES = frozenset(str(one) for one in FreezeReason)
 
 
@@ -62,7 +66,9 @@ def ready_matches_observation(
     if fleet.absent and fleet.deletion_policy != "Delete":
         # Evenkeel stops managing the fleet and keeps its VMs, which is what the spec asks for.
         return
-    wanted = 0 if fleet.absent else fleet.replicas
+    # The outcome of a run shows whether the count is right.
+    has_own_count = fleet.migration or fleet.limits.max_hourly_cost or fleet.pools[0].autoscale
+    wanted = plan.desired if has_own_count else 0 if fleet.absent else fleet.replicas
     phases = [classify(one.instance, seen.observed_at) for one in seen.owned]
     running = phases.count(Phase.RUNNING)
     absent = [
@@ -75,6 +81,14 @@ def ready_matches_observation(
         phase is Phase.RUNNING and one.instance.power_state is not PowerState.RUNNING
         for one, phase in zip(seen.owned, phases, strict=True)
     )
+    probed = (
+        one.instance for one in seen.owned if truth.world.options.traits.health and not one.adopted
+    )
+    unclear |= any(
+        vm.health is not Health.HEALTHY
+        for vm in probed
+        if classify(vm, seen.observed_at) is Phase.RUNNING
+    )
     waits = plan.creating or plan.deleting or plan.installing or plan.obstacles
     waits = waits or plan.scale_set_deleting
     # Orphaned resources are deleted while the fleet is ready.
@@ -83,17 +97,22 @@ def ready_matches_observation(
         steps or waits or plan.awaits_approval or unclear
     )
     if truth.world.options.traits.pools and not fleet.absent:
+        in_spec = {pool.name: pool.replicas for pool in fleet.pools}
         pools = [one.pool or "" for one in seen.owned]
         there = [pool for pool, is_absent in zip(pools, absent, strict=True) if not is_absent]
-        expected = expected and Counter(there) == +Counter(truth.wanted(fleet))
+        expected = expected and Counter(there) == +Counter(in_spec)
     if reported.condition("Frozen").reason in _FREEZES:
         expected = False
     if condition.reason in _NOT_CHANGED and running >= wanted:
         expected = False
-    if _has_lifecycle_work(plan) or (seen.scale_set and LEAVING in seen.scale_set.tags):
+    traits = truth.world.options.traits
+    has_other_sources = traits.admit or traits.workers or traits.keep_failed or traits.slots
+    has_records = seen.scale_set and LEAVING in seen.scale_set.tags
+    if _has_lifecycle_work(plan) or has_records or has_own_count or has_other_sources:
         # Such work may keep a fleet from being ready although all VMs run. With a substitute, one more may exist.
         serving = running - sum(one.stage in _OUT_OF_SERVICE for one in plan.disruptions)
-        is_outstanding = steps or any(one.is_outstanding for one in plan.disruptions)
+        is_outstanding = any(step.reason not in _WHILE_READY for step in steps)
+        is_outstanding |= any(one.is_outstanding for one in plan.disruptions)
         if ready is ConditionStatus.TRUE and (serving < wanted or is_outstanding):
             yield f"Ready is True: {serving} serve, {wanted} wanted, and {plan.disruptions} go on"
         return
@@ -108,14 +127,16 @@ def ready_matches_observation(
 
 
 def _changes(plan: Plan) -> list[Step]:
-    """Return the steps, without those that only copy records of the scale set to VMs."""
-    return [step for step in plan.steps if step.reason != "RecordCopied"]
+    """Return the steps, without those that only copy records of the scale set to VMs, or set up a warm VM."""
+    steps = (step for step in plan.steps if step.reason != "RecordCopied")
+    return [step for step in steps if getattr(step, "instance", None) not in plan.warming]
 
 
 def _has_lifecycle_work(plan: Plan) -> bool:
     """Whether VMs are marked or wait for it, or a rollout has not ended well. This needs a lifecycle block or a command."""
     rollouts = (one for one in plan.rollouts if one.state not in {"Idle", "Done"} or one.outdated)
-    return bool(plan.disruptions or plan.leaving is not None or any(rollouts))
+    is_migrating = plan.migration is not None and plan.migration.is_running
+    return bool(is_migrating or plan.disruptions or plan.leaving is not None or any(rollouts))
 
 
 def _is_replaced(found: Instance, phase: Phase) -> bool:
@@ -149,10 +170,12 @@ def plan_is_reported(
         return
     held = reported.condition("Frozen").reason in {str(one) for one in FreezeReason}
     moving = report.in_flight or any(step not in plan.held for step in _changes(plan))
+    held |= reported.condition("Reconciling").reason in _INABILITIES
     is_reconciling = reported.condition("Reconciling").status is ConditionStatus.TRUE
     # Between two steps of such work, nothing is planned or in flight.
     is_waiting = _has_lifecycle_work(plan) and all(step in plan.held for step in _changes(plan))
-    if not (held or is_waiting) and is_reconciling is not moving:
+    is_warming = plan.warming or any(step.reason == "WarmPool" for step in plan.steps)
+    if not (held or is_waiting or is_warming) and is_reconciling is not moving:
         yield f"Reconciling is {reported.condition('Reconciling').status} with {len(plan.steps)} steps"
     for blocked in plan.blocked:
         name = _CONDITION_OF.get(blocked.reason)
@@ -224,25 +247,3 @@ def generations_increase(before: ConditionHistory | None, after: ConditionHistor
         known = was[one.type]
         if known.status is one.status and known.since != one.since:
             yield f"{one.type} stays {one.status}, but its time has changed"
-
-
-def readiness_at_rest(truth: GroundTruth) -> Iterator[str]:
-    """I21: after convergence at least one daemon reports whether the fleet is ready, and none is wrong."""
-    world = truth.world
-    world.region.world.run_due_events()
-    for ref in world.refs:
-        ready = truth.counts(ref) == (world.desired[ref.name].replicas,) * 2
-        ready = ready and world.has_replicas(ref) and not truth.without_tags(ref)
-        reported = [
-            state.condition_history.condition("Ready")
-            for service in world.controllers.services.values()
-            if (state := service.store.fleet(ref.id.lower())) and state.condition_history
-        ]
-        statuses = {
-            ConditionStatus.TRUE if ready and one.reason in _NOT_CHANGED else one.status
-            for one in reported
-        }
-        wrong = ConditionStatus.FALSE if ready else ConditionStatus.TRUE
-        if wrong in statuses or not statuses - {ConditionStatus.UNKNOWN}:
-            words = " and ".join(sorted(statuses)) or "nothing"
-            yield f"{ref.name} is {'' if ready else 'not '}ready, but its daemons report {words}"

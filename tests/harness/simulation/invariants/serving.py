@@ -41,7 +41,7 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     deleted = [name for name in deleted if not _is_broken_substitute(truth, change, name)]
     # A scale-in takes unhealthy and stopped VMs in any order: docs/placement.md.
     deleted = [name for name in deleted if name not in truth.last_unhealthy]
-    running, wanted = max(running for running, _ in counts), intent.fleet.replicas
+    running, wanted = max(running for running, _ in counts), sum(change.wanted.values())
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
     if len(deleted) > max(0, running - wanted) + early:
@@ -74,7 +74,7 @@ def side_effects_approved(truth: GroundTruth, change: Change) -> None:
         for one in truth.active_members(change.ref)
         if one.name.lower() not in named
     )
-    requested = own - Counter({pool.name: pool.replicas for pool in intent.fleet.pools})
+    requested = own - Counter(change.wanted)
     for name, reason in intent.reasons.items():
         pool = truth.pools.get(name.lower(), "")
         is_requested = requested[pool] > 0

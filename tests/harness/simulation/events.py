@@ -1,4 +1,4 @@
-"""What people and Azure do in a lifecycle world. Commands write the tags that those of ``evenkeel`` write."""
+"""What people and Azure do once in a run. Commands write the tags that those of ``evenkeel`` write."""
 
 from __future__ import annotations
 
@@ -26,10 +26,12 @@ from providers.simulated.world.scenario import (
     ForeignEdit,
     RefusedChange,
     TemplateOutcome,
+    ZoneOutage,
 )
+from tests.harness.simulation import neighbour
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.lifecycle.settings import Event
-from tests.harness.simulation.spec_repository import with_replicas
+from tests.harness.simulation.options import Event
+from tests.harness.simulation.spec_text import HEADROOM, with_replicas
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,8 +40,8 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from providers.base import ScaleSetRef
     from providers.simulated.world.records import InstanceRecord
-    from tests.harness.simulation.lifecycle.settings import LifecycleSpec, Version
-    from tests.harness.simulation.lifecycle.world import LifecycleWorld
+    from tests.harness.simulation.spec_text import Version
+    from tests.harness.simulation.world import World
 
 _OLD_SECONDS = 40 * 86_400.0
 _OPERATIONS = ("Restart", "Restart", "Redeploy", "InstallPatches")
@@ -48,7 +50,7 @@ _OPERATIONS = ("Restart", "Restart", "Redeploy", "InstallPatches")
 class Events:
     """Performs the events. ``bad`` has the outcome of each image version and user data that does not work."""
 
-    def __init__(self, world: LifecycleWorld) -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
         self._rng = world.rng
         self._edits = 1
@@ -64,12 +66,16 @@ class Events:
             Event.GOOD_DATA: partial(self._edit_data, None),
             Event.BAD_DATA: partial(self._edit_data, never),
             Event.REFUSED_DATA: self._edit_refused_data,
+            Event.SIZE_WITHOUT_QUOTA: self._edit_size,
+            Event.RENAME: self._rename_and_edit,
             Event.EDIT_UNDONE: self._undo_edit,
             Event.SCALE: self._scale,
             Event.ZONE_EXCLUDED: self._toggle_zone,
             Event.OPERATION: self._add_operation,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
+            Event.LOST_ZONE: self._lose_zone,
+            Event.LOAD: self._change_load,
             Event.SHUTDOWN: partial(self._switch_off, PowerOperation.POWER_OFF),
             Event.MAINTENANCE: self._offer_maintenance,
             Event.OLD_AGE: self._grow_old,
@@ -84,65 +90,85 @@ class Events:
             Event.UNDO: partial(command, control.Command.UNDO),
             Event.RESTART_ROLLOUT: partial(command, control.Command.RESTART),
             Event.TAGS_WIPED: self._wipe_tags,
+            Event.NEIGHBOUR: world.neighbour.add_things,
+            **world.people.mistakes,
+            **world.lasting.actions,
         }
 
     async def run(self) -> None:
         """Perform each event at its time. An action returns False if it is not possible then."""
         world, began = self._world, self._world.now
-        for at, event in world.lifecycle.events:
+        for at, event in world.options.events:
             await pass_time(max(0.0, began + at - world.now))
             world.region.world.run_due_events()
             ref = world.random_fleet()
-            if ref.id.lower() in world.region.world.sets and self._actions[event](ref) is not False:
+            is_there = ref.id.lower() in world.region.world.sets and world.spec_of(ref)
+            if is_there and self._actions[event](ref) is not False:
                 self.happened.add(event)
                 world.record.hit(f"event {event}")
                 world.record.line(world.now, "people", event, ref.name)
 
     # ---- edits
 
-    def _spec(self, ref: ScaleSetRef) -> LifecycleSpec:
-        spec = self._world.desired[ref.name].lifecycle
-        assert spec is not None
-        return spec
+    def outcomes_of(self, version: Version) -> set[TemplateOutcome]:
+        """Return how the VMs of a version fail; nothing if they work."""
+        return {self.bad[part] for part in (version.image, version.user_data) if part in self.bad}
 
-    def _commit(self, ref: ScaleSetRef, **changes: Any) -> None:
-        spec = replace(self._spec(ref), **changes)
-        self._world.actors.commit_spec(replace(self._world.desired[ref.name], lifecycle=spec))
+    def _commit(self, ref: ScaleSetRef, **changes: Any) -> bool:
+        """Commit an edit. With waves, it is one of a default that all fleets share."""
+        world = self._world
+        names = sorted(world.desired) if world.options.traits.waves else [ref.name]
+        if world.desired[ref.name].traits.update is None:
+            return False
+        world.record.line(world.now, "edit", changes)
+        return world.actors.commit_spec(
+            *(replace(world.desired[name], **changes) for name in names)
+        )
 
-    def _edit(self, ref: ScaleSetRef, **changes: str) -> None:
-        """Edit the template of the first pool, or of all."""
-        before = self._before[ref.name] = self._spec(ref).versions
+    def _edited(self, ref: ScaleSetRef, **changes: Any) -> tuple[Version, ...]:
+        """Return the versions after an edit of the first pool, or of all."""
+        before = self._before[ref.name] = self._world.desired[ref.name].versions
         count = self._rng.choice([1, len(before)])
-        edited = (replace(one, **changes) for one in before[:count])
-        self._commit(ref, versions=(*edited, *before[count:]))
-        self._world.record.line(self._world.now, "edit", *changes.values(), f"pools: {count}")
+        return (*(replace(version, **changes) for version in before[:count]), *before[count:])
 
-    def _edit_image(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> None:
+    def _next_image(self) -> str:
         self._edits += 1
-        image = f"{self._edits}.0.0"
+        return f"{self._edits}.0.0"
+
+    def _edit_image(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> bool:
+        image = self._next_image()
         if outcome:
             self.bad[image] = outcome
             after = self._rng.choice([120.0, 200.0, 400.0])
             self._world.region.add(BadTemplate(image=image, outcome=outcome, after=after))
-        self._edit(ref, image=image)
+        return self._commit(ref, versions=self._edited(ref, image=image))
 
-    def _edit_data(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> None:
-        self._edits += 1
-        text = f"edit-{self._edits}-of-data"
+    def _edit_data(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> bool:
+        text = f"data-{self._next_image()}-of-users"
         if outcome:
             self.bad[text] = outcome
             self._world.region.add(BadTemplate(contains=text, outcome=outcome))
-        self._edit(ref, user_data=text)
+        return self._commit(ref, versions=self._edited(ref, user_data=text))
 
-    def _edit_refused_data(self, ref: ScaleSetRef) -> None:
+    def _edit_refused_data(self, ref: ScaleSetRef) -> bool:
         self._world.actors.change_scenario(refused_changes=(RefusedChange(),))
-        self._edit_data(None, ref)
+        return self._edit_data(None, ref)
+
+    def _edit_size(self, ref: ScaleSetRef) -> bool:
+        self._world.lasting.take_quota()
+        return self._commit(ref, versions=self._edited(ref, has_scarce_size=True))
+
+    def _rename_and_edit(self, ref: ScaleSetRef) -> bool:
+        traits = self._world.desired[ref.name].traits
+        # The disks of a slot have the name of its pool.
+        if traits.slots or not traits.pools:
+            return False
+        versions = self._edited(ref, image=self._next_image())
+        return self._commit(ref, versions=versions, has_renamed_pool=True)
 
     def _undo_edit(self, ref: ScaleSetRef) -> bool:
         before = self._before.pop(ref.name, None)
-        if before:
-            self._commit(ref, versions=before)
-        return before is not None
+        return before is not None and self._commit(ref, versions=before)
 
     def _scale(self, ref: ScaleSetRef) -> None:
         world = self._world
@@ -152,25 +178,35 @@ class Events:
         world.record.line(world.now, "edit", world.desired[ref.name].numbers)
 
     def _toggle_zone(self, ref: ScaleSetRef) -> None:
-        desired, one = self._world.desired[ref.name], self._choose(ref)
+        desired, one = self._world.desired[ref.name], self.choose_vm(ref)
         zone = "" if desired.traits.excluded or one is None else str(one.zone)
         traits = replace(desired.traits, excluded=zone)
         self._world.actors.commit_spec(replace(desired, traits=traits))
 
-    def _add_operation(self, ref: ScaleSetRef) -> None:
-        before = self._spec(ref).operations
+    def _add_operation(self, ref: ScaleSetRef) -> bool:
+        before = self._world.desired[ref.name].operations
         added = (f"op-{len(before)}", self._rng.choice(_OPERATIONS))
-        self._commit(ref, operations=(*before, added))
+        return self._commit(ref, operations=(*before, added))
 
     # ---- Azure
 
-    def _choose(self, ref: ScaleSetRef) -> InstanceRecord | None:
-        active = self._world.checker.active_members(ref)
-        running = [one for one in active if one.life.phase is Phase.RUNNING]
+    def choose_vm(self, ref: ScaleSetRef) -> InstanceRecord | None:
+        """Return a random member that runs."""
+        members = self._world.checker.moment(ref).members.values()
+        running = [vm for vm in members if vm.life.phase is Phase.RUNNING]
         return self._rng.choice(running) if running else None
 
+    def _lose_zone(self, _ref: ScaleSetRef) -> None:
+        now = self._world.now
+        self._world.region.add(
+            ZoneOutage(self._rng.choice("123"), now, now + self._rng.uniform(200, 900))
+        )
+
+    def _change_load(self, ref: ScaleSetRef) -> None:
+        self._world.workload.extra[ref.name] = self._rng.choice([-2, -1, 1, 2, HEADROOM + 1])
+
     def _make_unhealthy(self, ref: ScaleSetRef) -> bool:
-        one, cure = self._choose(ref), self._rng.choice([None, None, Cure.RESTART, Cure.REDEPLOY])
+        one, cure = self.choose_vm(ref), self._rng.choice([None, None, Cure.RESTART, Cure.REDEPLOY])
         if one:
             seconds = self._rng.choice([100.0, 400.0, 700.0])
             self._world.region.make_unhealthy(one.name, seconds=seconds, cured_by=cure)
@@ -178,17 +214,17 @@ class Events:
         return one is not None
 
     def _make_zone_unhealthy(self, ref: ScaleSetRef) -> bool:
-        if one := self._choose(ref):
+        if one := self.choose_vm(ref):
             self._world.region.make_unhealthy(zone=one.zone, seconds=self._rng.uniform(100, 500))
         return one is not None
 
     def _offer_maintenance(self, ref: ScaleSetRef) -> bool:
-        if one := self._choose(ref):
+        if one := self.choose_vm(ref):
             self._world.region.offer_maintenance(self._rng.choice([one.name, one.name, None]))
         return one is not None
 
     def _grow_old(self, ref: ScaleSetRef) -> None:
-        for one in filter(None, [self._choose(ref), self._choose(ref)]):
+        for one in filter(None, [self.choose_vm(ref), self.choose_vm(ref)]):
             self._world.region.world.store(replace(one, created_at=-_OLD_SECONDS))
 
     def _evict_without_capacity(self, _ref: ScaleSetRef) -> None:
@@ -199,10 +235,10 @@ class Events:
 
     def _use_up_quota(self, _ref: ScaleSetRef) -> None:
         regular = [one for one in self._world.region.world.vms if one.priority is not Priority.SPOT]
-        self._world.actors.change_scenario(quotas={"cores": 2 * len(regular)})
+        self._world.actors.limit_cores(2 * len(regular))
 
     def _switch_off(self, operation: PowerOperation, ref: ScaleSetRef) -> bool:
-        one = self._choose(ref)
+        one = self.choose_vm(ref)
         # A deallocated Spot VM looks evicted.
         if one is None or one.priority is Priority.SPOT:
             return False
@@ -211,20 +247,28 @@ class Events:
             self._world.checker.stopped[one.name] = self._world.now
         return True
 
-    def _wipe_tags(self, ref: ScaleSetRef) -> None:
-        self._store(ref, {})
-        self._world.checker.tags_wiped(ref)
+    def _wipe_tags(self, ref: ScaleSetRef) -> bool:
+        world = self._world
+        # A known limit: without ``drain`` in the spec, only its record tells of a drain (docs/single-vms.md).
+        if world.desired[ref.name].traits.drain is None and world.checker.moment(ref).drained:
+            return False
+        self.store_set_tags(ref, dict(neighbour.TAGS))
+        world.checker.tags_wiped(ref)
+        return True
 
     # ---- commands
 
-    def _store(self, ref: ScaleSetRef, new: dict[str, str]) -> None:
+    def store_set_tags(self, ref: ScaleSetRef, new: dict[str, str]) -> None:
+        """Replace the tags of a scale set."""
         region = self._world.region.world
         found = region.sets[ref.id.lower()]
         region.sets[found.key] = replace(found, tags=new, etag=found.etag + 1)
         region.changes += 1
 
     def _write(self, ref: ScaleSetRef, name: str, value: str) -> None:
-        self._store(ref, tag_values.with_value(self._world.checker.tags_of(ref), name, value))
+        self.store_set_tags(
+            ref, tag_values.with_value(self._world.checker.tags_of(ref), name, value)
+        )
         self._world.record.line(self._world.now, "command", name, value)
 
     def _context(self, ref: ScaleSetRef) -> PlanningContext:
@@ -232,10 +276,12 @@ class Events:
         names = [one.name for one in world.checker.members(ref)]
         observed = read_snapshot(ref, replace(world.region.observe(ref, names), complete=True))
         observed = versions.with_versions(observed, world.stored_templates(ref))
-        return observe_context(world.spec_of(ref), observed, Memory(), observed.observed_at)
+        fleet = world.spec_of(ref)
+        assert fleet is not None
+        return observe_context(fleet, observed, Memory(), observed.observed_at)
 
     def _member(self, ref: ScaleSetRef, context: PlanningContext) -> Member | None:
-        one = self._choose(ref)
+        one = self.choose_vm(ref)
         return next((m for m in context.observed.owned if one and m.name == one.name), None)
 
     def _request(self, action: Action, ref: ScaleSetRef) -> bool:
@@ -294,8 +340,7 @@ class Events:
 
     def correct_template(self, ref: ScaleSetRef) -> None:
         """Give all pools a new template that works."""
-        self._edits += 1
-        image, count = f"{self._edits}.0.0", len(self._spec(ref).versions)
-        version = replace(self._spec(ref).versions[0], image=image, user_data="corrected")
-        self._commit(ref, versions=(version,) * count)
-        self._world.record.line(self._world.now, "people", "correct the template", image)
+        before = self._world.desired[ref.name].versions
+        corrected = replace(before[0], image=self._next_image(), user_data="corrected")
+        if self._commit(ref, versions=(corrected,) * len(before)):
+            self._world.record.hit("template corrected")

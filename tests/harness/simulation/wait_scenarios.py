@@ -1,4 +1,4 @@
-"""Lifecycle worlds without faults, in which disruptions wait for each of their reasons and then go on."""
+"""Runs without faults, in which disruptions wait for each of their reasons and then go on."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from providers.simulated.world.records import Resource
 from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.harness.simulation.bugs.scripts import quiet_options
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.lifecycle.settings import Event, Hooks, Lifecycle
+from tests.harness.simulation.options import Event, Hooks
+from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
     from tests.harness.simulation.options import Options
@@ -23,23 +24,18 @@ _CLOSED = {"deny": [{"from": "12:00", "until": "12:04"}]}
 
 @dataclass(frozen=True, slots=True)
 class WaitScenario:
-    """A lifecycle world, and the reasons that its disruptions must wait for."""
+    """A run, and the reasons that its disruptions must wait for."""
 
     reasons: tuple[Prevented, ...]
-    lifecycle: Lifecycle
+    options: Options
     script: Script | None = None
 
-    @property
-    def options(self) -> Options:
-        """The options of its run."""
-        return quiet_options(360.0, lifecycle=self.lifecycle)
 
-
-def _world(replicas: int, *events: Event, update: Any = None, **blocks: Any) -> Lifecycle:
-    """Return a world in which an event happens every ten seconds."""
-    timed = tuple((10.0 * number, event) for number, event in enumerate(events))
-    blocks["update"] = _UPDATE | (update or {})
-    return Lifecycle(blocks, timed, pace=60.0, replicas=replicas)
+def _world(replicas: int, *events: Event, update: Any = None, **features: Any) -> Options:
+    """Return a run in which an event happens every ten seconds. Without events, the fleet is created first too."""
+    timed = tuple((10.0 * number, event) for number, event in enumerate(events or [Event.LOAD]))
+    traits = Traits(health=True, update=_UPDATE | (update or {}), **features)
+    return quiet_options(360.0, traits=traits, events=timed, pace=60.0, replicas=replicas)
 
 
 async def _zone_fails(world: World) -> None:
@@ -76,9 +72,8 @@ async def _store_is_unreadable(world: World) -> None:
             await store.write(ref, versions)
 
     await pass_time(5.0)
-    services = world.services("host-0")
-    store: Any = services.templates
-    world.services = lambda _: replace(services, templates=Unreadable())  # type: ignore[assignment, method-assign]  # for this run
+    store = world.template_stores["host-0"]
+    world.template_stores["host-0"] = Unreadable()  # type: ignore[assignment]  # has what processes use
     for process in list(world.controllers.processes):
         process.kill("replaced")
 
@@ -102,9 +97,7 @@ async def _disk_is_attached(world: World) -> None:
 async def _replacements_are_allowed_later(world: World) -> None:
     await pass_time(100.0)
     desired = world.desired["web"]
-    assert desired.lifecycle is not None
-    allowed = replace(desired.lifecycle, blocks={"update": _UPDATE})
-    world.actors.commit_spec(replace(desired, lifecycle=allowed))
+    world.actors.commit_spec(replace(desired, traits=replace(desired.traits, update=_UPDATE)))
 
 
 _P = Prevented
@@ -156,6 +149,7 @@ WAITS = {
         _world(1, Event.GOOD_IMAGE, update={"replace": "Never"}),
         _replacements_are_allowed_later,
     ),
+    "full zone": WaitScenario((_P.PROMISE,), _world(3, Event.FULL_ZONE, Event.GOOD_IMAGE)),
     "data disk": WaitScenario(
         (_P.DATA_DISKS,),
         replace(_world(1), events=((10.0, Event.GOOD_IMAGE),)),

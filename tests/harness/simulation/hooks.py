@@ -1,4 +1,4 @@
-"""The operator's hooks in a lifecycle world, and what they have done to the VMs."""
+"""The operator's hooks in a run, and what they have done to the VMs."""
 
 from __future__ import annotations
 
@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.lifecycle.settings import Hooks
-from tests.harness.simulation.options import Fault
+from tests.harness.simulation.options import Fault, Hooks
 from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
@@ -23,11 +22,16 @@ _SLOW_SECONDS = 100.0
 class SimulatedHooks:
     """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and each process's last answer: whether it was done."""
 
-    def __init__(self, world: World, kind: Hooks) -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
-        self._kind = kind
+        self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
+        self._closed: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
+
+    def is_closed(self, name: str) -> bool:
+        """Whether a hook has closed a VM for new jobs."""
+        return name in self._closed
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
@@ -44,6 +48,9 @@ class SimulatedHooks:
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
         world, result = self._world, HookResult.DONE
+        if call.phase is HookPhase.ADMIT:
+            vm = world.checker.record(fleet.ref, call.member)
+            return HookResult.DONE if vm and world.checker.works(vm) else HookResult.PENDING
         waited = world.now - self._first_calls.setdefault(f"{fleet.name} {call.id}", world.now)
         kind = self._kind if world.faults_enabled else Hooks.DONE
         if kind is Hooks.SLOW and waited < _SLOW_SECONDS:
@@ -52,8 +59,10 @@ class SimulatedHooks:
             result = HookResult.FAILED
         if call.phase is HookPhase.DRAIN:
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
+            self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
             self.drained.pop(call.member, None)
+            self._closed.discard(call.member)
         world.record.hit(f"hook {call.phase} {result}")
         world.record.line(world.now, "hook", call.phase, call.member, result)
         return result

@@ -11,7 +11,14 @@ from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
 from providers.simulated.world.lifecycle import Phase
-from tests.harness.simulation.lifecycle.truth import limits_of, pool_of, version_in, version_of
+from tests.harness.simulation.invariants import features
+from tests.harness.simulation.moments import (
+    limits_of,
+    pool_of,
+    version_in,
+    version_of,
+    with_most_vms,
+)
 from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
@@ -20,8 +27,8 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.spec.values import Fleet, Pool
     from providers.simulated.world.records import InstanceRecord
-    from tests.harness.simulation.lifecycle.checker import LifecycleChecker
-    from tests.harness.simulation.lifecycle.truth import Moment
+    from tests.harness.simulation.disruption_checks import DisruptionChecker
+    from tests.harness.simulation.moments import Moment
 
 SCHEDULED = frozenset({"Drifted", "Expired", "Operation", "Maintenance", "Misplaced", "SpotReturn"})
 """Reasons that wait for a window."""
@@ -34,6 +41,8 @@ _OFF = frozenset({Phase.STOPPING, Phase.STOPPED, Phase.DEALLOCATING, Phase.DEALL
 @dataclass(frozen=True, slots=True)
 class Disruption:
     """A request for one VM, when it is sent. ``action`` is Replace for every deletion.
+
+    The ``replicas`` of ``fleet`` are the fewest VMs that its pools may have wanted during the pass.
 
     ``moments`` are the true states at each observation of its pass, and now. The process cannot know what others did
     between them, so the most favourable one counts. ``taken`` are the VMs that this pass has taken out of service
@@ -50,12 +59,15 @@ class Disruption:
     @property
     def pool(self) -> Pool:
         """The pool of the VM."""
-        return pool_of(self.fleet, self.vm)
+        pool = pool_of(self.fleet, self.vm)
+        assert pool is not None
+        return pool
 
     @property
     def was_healthy(self) -> bool:
-        """Whether the VM was certainly healthy during the whole pass."""
-        return all(self.vm.name in one.proven for one in self.moments)
+        """Whether the VM was certainly a healthy member during the whole pass."""
+        name = self.vm.name
+        return all(name in at.proven and not at.is_set_aside(name) for at in self.moments)
 
     @property
     def disruption_records(self) -> list[DisruptionRecord]:
@@ -81,7 +93,7 @@ class Disruption:
         return f"{self.action} of {self.vm.name} as {self.reason}"
 
 
-def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I27: a healthy VM is taken out of service only if enough others serve, in its pool and in the fleet."""
     if not one.was_healthy or one.action in {Action.UPDATE, Action.START}:
         return
@@ -98,12 +110,6 @@ def floor_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     )
     for pool in (one.pool, None):
         serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
-        serving |= (
-            one.others(pool, _oldest_without_probe) if truth.world.may_lack_templates else set()
-        )
-        if one.fleet.ref.name in truth.wiped and one.fleet.drain is None:
-            # A drain whose disruption record was lost is not noticed: docs/single-vms.md.
-            serving |= one.others(pool, _drained_without_record)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and 2 * len(serving) <= one.fleet.replicas:
@@ -118,7 +124,7 @@ def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
         yield f"{one}: only {sorted(healthy)} of {one.fleet.replicas} voters are healthy"
 
 
-def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
+def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     by_person = any(record.stays_drained for record in one.disruption_records)
@@ -151,17 +157,6 @@ def _floor(truth: LifecycleChecker, one: Disruption, pool: Pool | None) -> int:
     return max(least, min(1, limits.wanted - limits.missing))
 
 
-def _drained_without_record(moment: Moment) -> frozenset[str]:
-    return frozenset((moment.drained & moment.healthy) - moment.disruption_records.keys())
-
-
-def _oldest_without_probe(moment: Moment) -> frozenset[str]:
-    """Return the oldest VM if it runs without extensions. Without its template, it looks like one from before ``health`` was added."""
-    vm = moment.vms[min(moment.vms)] if moment.vms else None
-    is_plain = vm is not None and vm.life.phase is Phase.RUNNING and not vm.extensions
-    return frozenset({vm.name} - moment.drained if vm and is_plain else ())
-
-
 def _not_waited_for(moment: Moment) -> frozenset[str]:
     """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more."""
     return frozenset(
@@ -173,15 +168,15 @@ def _not_waited_for(moment: Moment) -> frozenset[str]:
     )
 
 
-def _early(truth: LifecycleChecker, one: Disruption) -> int:
+def _early(truth: DisruptionChecker, one: Disruption) -> int:
     """Return how many VMs may be deleted before they are replaced, because quota or a cap leaves no room for more."""
     fleet = one.fleet
-    lacks_room = truth.had_quota or truth.world.options.traits.spare is not None
+    lacks_room = truth.had_quota or truth.world.options.traits.zone_cap is not None
     is_allowed = fleet.update.max_unavailable is None and fleet.quorum is None
     return max(1, fleet.replicas // 20) if lacks_room and is_allowed else 0
 
 
-def one_victim_for_one_reason(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def one_victim_for_one_reason(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I28: a VM is disrupted only after its disruption record was observed, for a reason that is true of it; a new VM replaces one."""
     if one.reason not in REPLACED:
         return
@@ -201,11 +196,11 @@ def one_victim_for_one_reason(truth: LifecycleChecker, one: Disruption) -> Itera
             yield f"{one}: only {sorted(left)} are left of {limits.wanted}"
 
 
-def _stays(truth: LifecycleChecker, name: str) -> bool:
+def _stays(truth: DisruptionChecker, name: str) -> bool:
     return name not in truth.deletions_requested
 
 
-def _is_true(truth: LifecycleChecker, one: Disruption) -> bool:
+def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
     vm, fleet = one.vm, one.fleet
     match one.reason:
         case "Asked":
@@ -233,7 +228,7 @@ def _is_true(truth: LifecycleChecker, one: Disruption) -> bool:
     return True
 
 
-def _in_progress(truth: LifecycleChecker, one: Disruption) -> list[InstanceRecord]:
+def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceRecord]:
     """Return the other VMs that were serving and are out of service for work that counts against the budget."""
     found = []
     for name, vm in one.moments[-1].vms.items():
@@ -243,7 +238,7 @@ def _in_progress(truth: LifecycleChecker, one: Disruption) -> list[InstanceRecor
         )
         is_working = all(
             _is_working(moment.disruption_records.get(name))
-            and (name in moment.healthy or truth.is_operated(moment.vms.get(name, vm)))
+            and (name in moment.proven or truth.is_operated(moment.vms.get(name, vm)))
             for moment in one.moments
         )
         if name != one.vm.name and name in truth.disrupted and is_out and is_working:
@@ -280,7 +275,7 @@ def _begins(one: Disruption) -> bool:
     return is_work and one.was_healthy and is_serving
 
 
-def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
     others = sorted({vm.name for vm in _in_progress(truth, one)} | _being_updated(one))
     if not (others and _begins(one)):
@@ -290,13 +285,14 @@ def budget_is_kept(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     has_begun |= ">" in one.vm.tags.get(tags.TEMPLATE, "")
     takes_passes = one.fleet.drain or one.action is Action.UPDATE
     specs = truth.world.specs_of(one.fleet.ref) if takes_passes and has_begun else [one.fleet]
-    limits = [limits_of(spec, None) for spec in specs]
+    specs = [truth.world.repository.known[spec.spec_digest] for spec in specs]
+    limits = [limits_of(with_most_vms(spec, one.moments), None) for spec in specs]
     budget = 1 if one.fleet.quorum else max(found.surge + found.missing for found in limits)
     if len(others) >= budget:
         yield f"{one}: {others} are disrupted, and the budget is {budget}"
 
 
-def one_zone_at_a_time(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def one_zone_at_a_time(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I11: no serving VM is taken out of service while one in another zone is."""
     others = _in_progress(truth, one) if _begins(one) and one.action is not Action.UPDATE else []
     elsewhere = [vm.name for vm in others if vm.zone != one.vm.zone]
@@ -304,7 +300,7 @@ def one_zone_at_a_time(truth: LifecycleChecker, one: Disruption) -> Iterator[str
         yield f"{one}: {elsewhere} in another zone are out of service"
 
 
-def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I30: with ``drain``, a healthy VM is deleted or restarted only without traffic, after its hooks or its timeout.
 
     With ``onFailure: Continue`` the timeout is enough if Azure has refused to read or change the backend pool.
@@ -315,6 +311,8 @@ def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
     waited = truth.world.now - truth.drains_begun.get(name, truth.world.now)
     is_over = waited >= 60 * drain.timeout_minutes
     is_down = any(moment.vms[name].down_in for moment in one.moments)
+    # An adopted VM is behind no load balancer.
+    is_down |= name in truth.adopted
     may_skip = truth.world.pool_was_refused and (bool(drain.hooks) or (is_over and not drain.waits))
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
@@ -328,7 +326,7 @@ def drained_first(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
         yield f"{one}: its hook is not done after {waited:.0f} s"
 
 
-def stopped_vms_are_left_alone(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def stopped_vms_are_left_alone(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I33: a VM that a person has stopped is not started, changed or replaced, unless a person asks for it or Azure evicts it."""
     is_known = truth.stopped.get(one.vm.name, float("inf")) < one.moments[0].at
     is_off = one.vm.life.phase in _OFF
@@ -336,10 +334,10 @@ def stopped_vms_are_left_alone(truth: LifecycleChecker, one: Disruption) -> Iter
         yield f"{one}: a person has stopped it"
 
 
-def begins_in_window(truth: LifecycleChecker, one: Disruption) -> Iterator[str]:
+def begins_in_window(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I34: a healthy VM is drained, restarted, changed or deleted only in a window, except by a rollback or a command."""
-    is_closed = all(truth.world.lifecycle.is_closed(moment.at) for moment in one.moments)
-    if not (is_closed and one.was_healthy and one.reason in SCHEDULED):
+    is_closed = all(truth.world.options.is_closed(moment.at) for moment in one.moments)
+    if not (one.fleet.update.windows and is_closed and one.was_healthy and one.reason in SCHEDULED):
         return
     rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
     is_rollback = one.reason == "Drifted" and any(r.state is State.ROLLED_BACK for r in rollouts)
@@ -357,4 +355,6 @@ CHECKS = (
     ("I11", one_zone_at_a_time),
     ("I30", drained_first),
     ("I34", begins_in_window),
+    ("I40", features.jobs_are_not_ended),
+    ("I4", features.kept_vms_stay),
 )

@@ -1,0 +1,400 @@
+"""Follows the true state of the fleets of a run, and checks the requests that disrupt a VM against it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.disruption_records import parse_records
+from controller.core.model import tag_values, tags
+from controller.core.model.serials import serial_of
+from controller.core.rollout.progress import parse_progress, word
+from controller.spec.values import Action
+from providers.base import (
+    Health,
+    InstallPatches,
+    PowerOperation,
+    ScaleSetRequest,
+    SetUserData,
+    TrafficChange,
+)
+from providers.operations import Reimage
+from providers.simulated.world import health
+from providers.simulated.world.capacity import zone_is_down
+from providers.simulated.world.lifecycle import Phase
+from tests.harness.simulation import neighbour
+from tests.harness.simulation.invariant_checks import InvariantChecker
+from tests.harness.simulation.invariants import disruptions, features
+from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
+from tests.harness.simulation.moments import (
+    Moment,
+    first_name,
+    limits_of,
+    pool_of,
+    roles_of,
+    with_fewest_vms,
+    with_most_vms,
+)
+from tests.harness.simulation.old_set import old_ref
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Fleet
+    from providers.base import ScaleSetRef
+    from providers.simulated.world.records import InstanceRecord
+    from tests.harness.simulation.change import Change
+    from tests.harness.simulation.process import Process
+    from tests.harness.simulation.world import World
+
+_UP = frozenset({Phase.RUNNING, Phase.DEGRADED})
+_BESIDE_POOL = frozenset({"WarmPool", "ZoneLoss", "QuarantineEnded"})
+"""Reasons for VMs that take no place of their own in a pool."""
+_ACTIONS = {
+    PowerOperation.START: Action.START,
+    PowerOperation.POWER_OFF: Action.STOP,
+    PowerOperation.DEALLOCATE: Action.DEALLOCATE,
+    PowerOperation.RESTART: Action.RESTART,
+    PowerOperation.REDEPLOY: Action.REDEPLOY,
+    PowerOperation.REIMAGE: Action.REIMAGE,
+    PowerOperation.PERFORM_MAINTENANCE: Action.PERFORM_MAINTENANCE,
+}
+_ACTIONS_BY_TYPE = {
+    Reimage: Action.REIMAGE,
+    InstallPatches: Action.INSTALL_PATCHES,
+    SetUserData: Action.UPDATE,
+}
+_UNTRACED = frozenset({tags.SERIALS, tags.RESERVED_AT, tags.REQUESTED, tags.MANAGER, tags.SET_UP})
+
+
+@dataclass(slots=True)
+class _Pass:
+    """The true states at the observations of a pass, and the VMs that it has taken out of service."""
+
+    moments: list[Moment] = field(default_factory=list)
+    taken: set[str] = field(default_factory=set)
+    is_over: bool = False
+
+
+class DisruptionChecker(InvariantChecker):
+    """Checks the invariants of all changes, and those of disruptions and of single features.
+
+    Attributes:
+        stopped: The time at which a person stopped each VM.
+        asked: The requests of people.
+        wiped: The fleets whose scale set has lost its tags.
+        disrupted: The VMs that served when work on them began.
+        seen_unhealthy: Those that did not work at some observation.
+        began_to_work: When each VM that has worked at some time was created.
+        drains_begun: The start of the pass that last began the drain of each VM.
+        slot_parts: The disks and the NIC of the first VM of each slot.
+        most_billed: The most VMs that each fleet has had. A lost one is replaced also above a cost limit.
+    """
+
+    replacements = REPLACED | _BESIDE_POOL
+
+    def __init__(self, world: World) -> None:
+        super().__init__(world)
+        self.stopped: dict[str, float] = {}
+        self.asked: set[tuple[str, Action]] = set()
+        self.wiped: set[str] = set()
+        self.disrupted: set[str] = set()
+        self.seen_unhealthy: set[str] = set()
+        self.last_unhealthy: set[str] = set()
+        self.began_to_work: dict[str, float] = {}
+        self.images_that_worked: set[str] = set()
+        self.deletions_requested: set[str] = set()
+        self.drains_begun: dict[str, float] = {}
+        self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
+        self.most_billed: dict[str, int] = {}
+        self.had_quota = False
+        self._broke: set[str] = set()
+        self._operated: dict[str, float] = {}
+        self._passes: dict[tuple[Process, str], _Pass] = {}
+        self._operations: Counter[tuple[str, Action]] = Counter()
+        self._rollouts: dict[str, str] = {}
+        self._first_spreads: dict[str, tuple[Fleet, Moment]] = {}
+
+    # ---- the true state
+
+    def tags_of(self, ref: ScaleSetRef) -> Mapping[str, str]:
+        """Return the tags of a scale set."""
+        found = self.world.region.world.sets.get(ref.id.lower())
+        return found.tags if found else {}
+
+    def disruption_records_of(
+        self, ref: ScaleSetRef, of: Mapping[str, str] | None = None
+    ) -> dict[str, DisruptionRecord]:
+        """Return the disruption records of existing VMs by name: those on the scale set, or those in the tags ``of``."""
+        text = tag_values.joined(self.tags_of(ref) if of is None else of, tags.LEAVING)
+        names = {str(serial_of(one.name)): one.name for one in self.members(ref)} if text else {}
+        return {names[one.key]: one for one in parse_records(text) if one.key in names}
+
+    def progress_of(self, ref: ScaleSetRef) -> dict[str, Progress]:
+        """Return the rollouts on a scale set."""
+        return parse_progress(tag_values.joined(self.tags_of(ref), tags.ROLLOUT))
+
+    def tags_wiped(self, ref: ScaleSetRef) -> None:
+        """A scale set has lost its tags: with them the highest serial number, and who has stopped a VM."""
+        self.wiped.add(ref.name)
+        self.deleted_by.clear()
+        for one in self.members(ref):
+            if one.life.phase in {Phase.STOPPING, Phase.STOPPED}:
+                self.stopped.pop(one.name, None)
+
+    def moment(self, ref: ScaleSetRef) -> Moment:
+        """Return the fleet as it is now."""
+        world = self.world
+        world.region.world.run_due_events()
+        vms = {vm.name: vm for vm in self.active_members(ref)}
+        healthy = frozenset(name for name, vm in vms.items() if self.works(vm))
+        for name in healthy - self.began_to_work.keys():
+            self.began_to_work[name] = vms[name].created_at
+            if ref == world.refs[0]:
+                self.images_that_worked.add(str(vms[name].image_version))
+        old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
+        return Moment(
+            at=world.now,
+            vms=vms,
+            healthy=healthy,
+            proven=frozenset(name for name in healthy if self._is_set_up(vms[name])),
+            drained=frozenset(name for name, vm in vms.items() if self._is_drained(vm)),
+            disruption_records=self.disruption_records_of(ref),
+            progress=self.progress_of(ref),
+            set_tags=self.tags_of(ref),
+            roles=roles_of(vms.values(), self.tags_of(ref)),
+            old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
+        )
+
+    def is_operated(self, vm: InstanceRecord) -> bool:
+        """Whether a restart or the like that a controller has requested is in progress."""
+        is_ours = bool(vm.operations) and vm.operations[-1].at == self._operated.get(vm.name)
+        return is_ours and vm.life.due is not None
+
+    def works(self, vm: InstanceRecord) -> bool:
+        """Whether the application of a VM works. Without a probe, nobody can know more than that the VM runs."""
+        world, scenario = self.world, self.world.region.scenario
+        is_shown_running = vm.life.phase is Phase.RESTARTING and not self.is_operated(vm)
+        if not (vm.life.phase in _UP or is_shown_running):
+            return False
+        if zone_is_down(scenario, vm.zone, world.now):
+            return False
+        if not (world.options.traits.health and self._has_template(vm)):
+            return True
+        is_healthy = health.of(vm, scenario, world.now) is Health.HEALTHY
+        return is_healthy and not world.lasting.is_silent(vm)
+
+    def _has_template(self, vm: InstanceRecord) -> bool:
+        return "osProfile" in vm.document
+
+    def _is_drained(self, vm: InstanceRecord) -> bool:
+        return bool(vm.down_in) or vm.name in self.world.hooks.drained
+
+    def _is_set_up(self, vm: InstanceRecord) -> bool:
+        traits = self.world.options.traits
+        own = [found for found in vm.extensions if found.name != neighbour.EXTENSION]
+        installed = sum(found.due <= self.world.now and not found.problem for found in own)
+        is_linux = "linuxConfiguration" in str(vm.document.get("osProfile"))
+        needed = traits.health + (traits.extension and is_linux)
+        is_left_alone = vm.name.lower() in self.without_extensions or not self._has_template(vm)
+        return vm.life.phase is Phase.RUNNING and (is_left_alone or installed >= needed)
+
+    def remember_spread(self, fleet: Fleet) -> None:
+        """Remember a fleet before the faults."""
+        self._first_spreads[fleet.ref.name] = fleet, self.moment(fleet.ref)
+
+    def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
+        """Return the fleet before the faults, if since then only VMs that work were replaced, and it has as many again.
+
+        Missing VMs are created wherever there is room, and a scale-in cannot always choose.
+        """
+        first, before = self._first_spreads.get(fleet.ref.name, (fleet, now))
+        seen, name = self.world.record.sometimes, fleet.ref.name
+
+        def wanted(spec: Fleet) -> object:
+            return spec.placement, [(pool.replicas, pool.autoscale) for pool in spec.pools]
+
+        is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
+        has_lost_vms = self._broke or self._changed_by_others or seen["fault eviction"]
+        is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
+        is_complete = len(now.members) == len(before.members) == first.replicas
+        has_other_count = first.pools[0].autoscale or first.limits.max_hourly_cost or self.adopted
+        is_excused = is_edited or has_lost_vms or is_reset or has_other_count
+        return before if is_complete and before is not now and not is_excused else None
+
+    # ---- passes
+
+    def pass_started(self, process: Process, ref: ScaleSetRef) -> None:
+        """Forget the previous pass when the list is answered: a daemon also lists a scale set while a pass is running."""
+        super().pass_started(process, ref)
+        self._passes.setdefault((process, ref.name), _Pass()).is_over = True
+
+    def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
+        """Remember the true state."""
+        super().observation_answered(process, ref)
+        moment = self.moment(ref)
+        this = self._passes.get((process, ref.name))
+        if this is None or this.is_over:
+            this = self._passes[process, ref.name] = _Pass()
+        this.moments.append(moment)
+        self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
+        self.had_quota |= bool(self.world.region.scenario.quotas)
+        down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
+        self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
+        self.last_unhealthy = (self.last_unhealthy | moment.vms.keys()) - moment.healthy
+        self.seen_unhealthy |= {
+            name
+            for name in moment.members.keys() - moment.proven
+            if moment.at - moment.vms[name].created_at > 120 or moment.vms[name].problem
+        }
+
+    def _moments(self, process: Process, ref: ScaleSetRef) -> list[Moment]:
+        """Return the true states at the observations of the pass, and now."""
+        return [*self._passes[process, ref.name].moments, self.moment(ref)]
+
+    def wanted(self, process: Process, fleet: Fleet) -> dict[str, int]:
+        """Return the fewest VMs that each pool may have wanted during the pass."""
+        return super().wanted(process, with_fewest_vms(fleet, self._moments(process, fleet.ref)))
+
+    def allowed(self, process: Process, change: Change, fleet: Fleet) -> dict[str, int]:
+        """I1: a pool may have one more VM for each marked one, up to ``maxSurge``, besides substitutes and VMs with a role."""
+        moments, found = self._moments(process, fleet.ref), {}
+        fleet = with_most_vms(fleet, moments)
+        is_beside = bool(change.intent and change.intent.reasons[change.names[0]] in _BESIDE_POOL)
+        for pool in fleet.pools:
+            own = [
+                (at, vm) for at in moments for vm in at.vms.values() if pool_of(fleet, vm) is pool
+            ]
+            marked = {
+                vm.name
+                for at, vm in own
+                if (record := at.disruption_records.get(vm.name))
+                if record.reason in REPLACED and not record.is_by_person
+            }
+            beside = {
+                vm.name for at, vm in own if vm.name in at.roles or tags.SUBSTITUTE_FOR in vm.tags
+            }
+            surge = min(len(marked), limits_of(fleet, pool).surge)
+            # VMs for the same purpose may be requested at the same time.
+            more = len(beside) + is_beside * max(2, pool.replicas)
+            found[first_name(pool.name)] = pool.replicas + surge + more
+        return found
+
+    def sending(self, process: Process, change: Change) -> None:
+        """Check a change, for each VM that it disrupts."""
+        super().sending(process, change)
+        intent = change.intent
+        if intent is None or intent.fleet is None:
+            return
+        if isinstance(change.request, ScaleSetRequest):
+            self._records_written(process, intent.fleet, change.request.tags)
+        moments = self._moments(process, change.ref)
+        for invariant, check in features.CHECKS:
+            self.world.report_all(invariant, check(self, change, intent.fleet, moments))
+        for name, action in _disrupted_by(change).items():
+            one = self._disruption(process, intent.fleet, name, action, intent.reasons[name])
+            if one is not None:
+                self._check(one)
+                if action is not Action.UPDATE:
+                    self._passes[process, change.ref.name].taken.add(name)
+                if action is Action.REPLACE:
+                    self.deletions_requested.add(name)
+
+    def _disruption(
+        self, process: Process, fleet: Fleet, name: str, action: Action, reason: str
+    ) -> Disruption | None:
+        moments, taken = (
+            self._moments(process, fleet.ref),
+            self._passes[process, fleet.ref.name].taken,
+        )
+        vm, fewest = moments[-1].vms.get(name), with_fewest_vms(fleet, moments)
+        if vm is None or pool_of(fleet, vm) is None or fleet.absent:
+            return None
+        return Disruption(vm, action, reason, fewest, moments, frozenset(taken))
+
+    def _check(self, one: Disruption) -> None:
+        self.world.record.hit(f"{one.action} as {one.reason}")
+        if one.action is not Action.UPDATE and not any(
+            record.drained_at for record in one.disruption_records
+        ):
+            self._note_start(one)
+        for invariant, check in disruptions.CHECKS:
+            self.world.report_all(invariant, check(self, one))
+
+    def _note_start(self, one: Disruption) -> None:
+        self.disrupted.discard(one.vm.name)
+        if one.was_healthy and one.reason in REPLACED - {"Unhealthy", "Failed"}:
+            self.disrupted.add(one.vm.name)
+
+    def _records_written(self, process: Process, fleet: Fleet, written: Mapping[str, str]) -> None:
+        """A drain begins with the write that records its start."""
+        world, before = self.world, self.tags_of(fleet.ref)
+        for name in sorted((before.keys() | written.keys()) - _UNTRACED):
+            if before.get(name) != written.get(name):
+                world.record.line(world.now, process.name, "writes", name, written.get(name))
+        for name, record in self.disruption_records_of(fleet.ref, written).items():
+            one = record.drained_at and self._disruption(
+                process, fleet, name, Action.DRAIN, str(record.reason)
+            )
+            if one and not any(earlier.drained_at for earlier in one.disruption_records):
+                self.drains_begun[name] = min(one.moments[0].at, self._begun(one))
+                self._note_start(one)
+                for words in disruptions.begins_in_window(self, one):
+                    world.report("I34", words)
+            elif one:
+                # The VM lacked its tags when its drain was recorded.
+                self.drains_begun.setdefault(name, one.moments[0].at)
+
+    def _begun(self, one: Disruption) -> float:
+        """Another process may have begun the same drain since this one has observed the fleet."""
+        now, name = one.moments[-1], one.vm.name
+        has_begun = name in now.disruption_records and now.disruption_records[name].drained_at
+        return self.drains_begun.get(name, now.at) if has_begun else now.at
+
+    def _applied(self, process: Process, change: Change, before: list[InstanceRecord]) -> None:
+        super()._applied(process, change, before)
+        if change.ref.name in self.wiped and tags.SERIALS not in self.tags_of(change.ref):
+            self.deleted_by.clear()
+        for name, action in _disrupted_by(change).items():
+            if action in {Action.REPLACE, Action.DRAIN, Action.UPDATE}:
+                continue
+            record = self.record(change.ref, name)
+            if record and record.operations:
+                self._operated[name] = record.operations[-1].at
+            if change.intent and change.intent.reasons[name] == "Operation":
+                self._operation_runs_once(change.ref, name, action)
+        if isinstance(change.request, TrafficChange) and change.request.restore:
+            self.world.record.hit("traffic restored")
+        if isinstance(change.request, ScaleSetRequest):
+            self._note_rollouts(change.ref)
+
+    def _note_rollouts(self, ref: ScaleSetRef) -> None:
+        for key, progress in self.progress_of(ref).items():
+            state = f"Paused {word(progress.pause)}" if progress.pause else word(progress.state)
+            if self._rollouts.get(ref.name + key, "Idle") != state:
+                self.world.record.hit(f"rollout {state}")
+            self._rollouts[ref.name + key] = state
+
+    def _operation_runs_once(self, ref: ScaleSetRef, name: str, action: Action) -> None:
+        """I32: each entry of ``operations`` is carried out at most once on a VM."""
+        self._operations[name, action] += 1
+        specs = self.world.specs_of(ref)
+        asked = {one.id for spec in specs for one in spec.operations if one.action is action}
+        if self._operations[name, action] > len(asked):
+            self.world.report("I32", f"{name} gets {action} once more than {sorted(asked)} ask for")
+
+
+def _disrupted_by(change: Change) -> dict[str, Action]:
+    """Return what a change does to each VM that it may take out of service."""
+    request = change.request
+    if change.deletes:
+        return dict.fromkeys(change.names, Action.REPLACE)
+    if isinstance(request, TrafficChange):
+        return dict.fromkeys(request.stop, Action.DRAIN)
+    if isinstance(request, PowerOperation):
+        return {change.names[0]: _ACTIONS[request]}
+    action = _ACTIONS_BY_TYPE.get(type(request))
+    return {change.names[0]: action} if action else {}

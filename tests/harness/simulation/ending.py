@@ -1,0 +1,226 @@
+"""The part of a run after its faults: the work must end, and hours later nothing may be written."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model import tags
+from controller.core.model.availability import CREATION_TIMEOUT
+from controller.core.model.disruptions import Stage
+from controller.core.model.serials import LATE_REQUEST
+from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
+from tests.harness.simulation.event_loop import pass_time
+from tests.harness.simulation.invariants import authorization, convergence, outcomes
+from tests.harness.simulation.invariants.outcomes import Situation
+
+if TYPE_CHECKING:
+    from controller.engine.pass_report import PassReport
+    from providers.base import ScaleSetRef
+    from tests.harness.simulation.world import World
+
+_CHECK_SECONDS = 45.0
+_STOPPED_SECONDS = 480.0
+"""A fleet whose VMs have not changed for this long has stopped: bake times and grace periods are shorter."""
+_VISITS = 5
+"""How often people may have to act. Each approval is valid once, and one obstacle can hide the next."""
+_SEARCH_SECONDS = 4500.0
+"""Time in which a daemon searches for orphaned resources and marks them."""
+_HOURS_UNTIL_QUIET = (2, 11, 1, 1, 1, 1)
+"""Hours between passes after the work. The first ones may remove records that have expired."""
+_QUIET_HOURS = 25
+
+
+class Ending:
+    """Waits for the fleets of a run, and checks their outcomes. ``changed_at`` is when the VMs of each last changed."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._states: dict[str, object] = {}
+        self.changed_at: dict[str, float] = {}
+        self.began = float("inf")
+
+    async def converge(self) -> float | None:
+        """End the faults, and wait until all fleets match their specs. Return the seconds; None after a violation.
+
+        People act only when every fleet has stopped, so each obstacle has to be reported first.
+        """
+        world, healed_at = self._world, self._world.now
+        world.heal()
+        for visit in range(_VISITS + 1):
+            obstacles = await self._wait_for_rest()
+            if obstacles is None:
+                return None
+            if not (any(obstacles.values()) or world.people.have_work):
+                world.reverted.clear()
+                return world.now - healed_at
+            if visit < _VISITS:
+                world.record.line(world.now, "people", "remove", obstacles)
+                world.people.remove_obstacles(obstacles, again=visit > 0)
+        world.report("I20", f"people have removed all obstacles, and it stops again: {obstacles}")
+        return None
+
+    def _limit_seconds(self) -> float:
+        """Time limit for all work: the sum of the longest waits and half of it again, and time to replace each VM."""
+        world = self._world
+        waits = LATE_REQUEST + CREATION_TIMEOUT + HALF_OPEN_TIME
+        longest = waits.total_seconds() + 3600 + 2 * world.options.resync + 15 * 60
+        update = world.options.traits.update or {}
+        each_vm = 30 + 900 * world.options.traits.health
+        return (
+            1.5 * longest + each_vm * world.options.max_replicas + 4 * 3600 * ("perHour" in update)
+        )
+
+    async def _wait_for_rest(self) -> dict[str, str] | None:
+        """Wait until all fleets rest, and return the obstacle of each, which is empty if it matches its spec."""
+        world = self._world
+        self.began = world.now
+        self.changed_at = dict.fromkeys(world.desired, world.now)
+        while not world.finished.is_set():
+            situations = [self._situation(ref) for ref in world.refs]
+            found: dict[str, str | None] = {}
+            for it in situations:
+                world.report_all("I38", outcomes.few_creations(it, self.began))
+                found[it.fleet.ref.name] = self._obstacle(it, earlier=any(found.values()))
+            if None not in found.values():
+                for it in situations:
+                    self._check_rest(it, found[it.fleet.ref.name] or "")
+                rest = {name: obstacle or "" for name, obstacle in found.items()}
+                return None if world.finished.is_set() else rest
+            if world.now - self.began > self._limit_seconds():
+                self._report_unfinished(
+                    next(it for it in situations if found[it.fleet.ref.name] is None)
+                )
+            await pass_time(_CHECK_SECONDS)
+        return None
+
+    def _situation(self, ref: ScaleSetRef) -> Situation:
+        world = self._world
+        fleet, now = world.spec_of(ref), world.checker.moment(ref)
+        assert fleet is not None, world.desired[ref.name].text.decode()
+        state = (now.proven, now.drained, now.old_vms)
+        if self._states.get(ref.name) != state:
+            self._states[ref.name], self.changed_at[ref.name] = state, world.now
+        return Situation(world, fleet, now)
+
+    def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
+        """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped."""
+        world, ref = self._world, it.fleet.ref
+        # A plan that was made while the windows were closed may not show all work.
+        opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
+        since = max(self.changed_at[ref.name] - _CHECK_SECONDS, self.began, opens)
+        reports = self._reports(ref, max(since, world.last_late_arrival))
+        if not reports:
+            return None
+        if not any(outcomes.differences(it)) and outcomes.is_reported_as_done(it, reports):
+            return "" if self._reports(ref, world.checker.last_write) else None
+        if world.now - since < _STOPPED_SECONDS:
+            return None
+        if earlier and outcomes.waits_for_wave(reports):
+            return "Wave"
+        return outcomes.true_stall(it, reports) or outcomes.stop_on_purpose(it, reports) or None
+
+    def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:
+        """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
+        found = self._world.controllers.last_reports(ref)
+        own = [report for report in found if not (report.plan and report.plan.is_managed_elsewhere)]
+        moment = self._world.region.clock.at(since)
+        is_fresh = all(
+            report.status and report.observed and report.observed.observed_at > moment
+            for report in own or found
+        )
+        return own or found if is_fresh else []
+
+    def _check_rest(self, it: Situation, obstacle: str) -> None:
+        world = self._world
+        world.record.hit(f"ended with {obstacle or 'all work done'}")
+        world.report_all("I36", outcomes.bad_template_is_not_proven(it))
+        world.report_all("I44", world.neighbour.losses())
+        if before := world.checker.spread_to_keep(it.fleet, it.now):
+            world.record.hit("promises checked")
+            world.report_all("I39", outcomes.promises_are_kept(it, before))
+
+    def _report_unfinished(self, it: Situation) -> None:
+        world, ref = self._world, it.fleet.ref
+        said = []
+        for report in world.controllers.last_reports(ref):
+            if report.plan is None or report.status is None:
+                said.append(str(report.error))
+                continue
+            conditions = (outcomes.condition(report, name) for name in ("Ready", "Stalled"))
+            said += [f"{one.type}={one.status} {one.reason}: {one.message}" for one in conditions]
+            said += [
+                f"{work.instance} {work.reason} {work.stage}: {work.waits and work.waits.detail}"
+                for work in report.plan.disruptions
+            ]
+            said += [f"{blocked.reason}: {blocked.detail}" for blocked in report.plan.blocked]
+        invariant, words = next(outcomes.differences(it), ("I21", "it matches its spec"))
+        has_stopped = world.now - self.changed_at[ref.name] > _STOPPED_SECONDS
+        if ref.name in world.reverted:
+            invariant = "I18"
+        elif has_stopped and world.people.have_work:
+            invariant = "I37"
+        world.report(invariant, f"{ref.name} after {world.now - self.began:.0f} s: {words}; {said}")
+
+    async def check_orphans_are_marked(self) -> None:
+        """I22: give the daemons time to find what their deletions have left behind."""
+        world = self._world
+        await world.until(
+            lambda: not any(convergence.orphans_are_marked(world.checker)), _SEARCH_SECONDS
+        )
+        world.report_all("I22", convergence.orphans_are_marked(world.checker))
+
+    async def check_calm(self) -> None:
+        """I20: hours later no VM is changed; and when records have expired, nothing is written for a day."""
+        world = self._world
+        hosts = [machine.name for machine in world.controllers.machines]
+        world.report_all("I17", convergence.audit_chains_intact(world.checker, hosts))
+        for host in hosts:
+            world.report_all("I24", authorization.no_false_results(world.checker, host))
+        if any(map(self._may_begin_work, world.refs)):
+            return
+        world.record.hit("calm checked")
+        if not await self._passes_until_quiet():
+            world.report("I20", f"writes do not end within {sum(_HOURS_UNTIL_QUIET)} hours")
+        elif await self._pass_after(_QUIET_HOURS) and await self._pass_after(1):
+            world.report("I20", "writes begin again a day after they have ended")
+        reports = world.controllers.reports
+        world.report_all("I22", convergence.no_orphans(world.checker))
+        world.report_all("I21", convergence.reports_converged(reports))
+        world.report_all("I16", convergence.no_phantom_drift(world.checker, reports))
+
+    async def _passes_until_quiet(self) -> bool:
+        for number, hours in enumerate(_HOURS_UNTIL_QUIET):
+            if not await self._pass_after(hours) and number:
+                return True
+        return False
+
+    async def _pass_after(self, hours: int) -> bool:
+        """Make a pass some hours later, and return whether it writes. Orphans are deleted one at a time, so it repeats for them."""
+        world, sweeps = self._world, -1
+        await pass_time(hours * 3600.0)
+        before = self._lasting_writes
+        while sweeps != world.record.sometimes["sent sweep"] and not world.finished.is_set():
+            await pass_time(3600.0 * (sweeps >= 0))
+            sweeps = world.record.sometimes["sent sweep"]
+            if begun := _begun(await world.controllers.one_pass()):
+                world.report("I20", f"new work after the work has ended: {begun}")
+        return self._lasting_writes != before
+
+    @property
+    def _lasting_writes(self) -> int:
+        record = self._world.record
+        return record.writes_without_renewals - record.sometimes["sent sweep"]
+
+    def _may_begin_work(self, ref: ScaleSetRef) -> bool:
+        """Whether rebalancing waits for a refused size or a repeated creation, or a VM for the end of its quarantine."""
+        fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
+        waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
+        is_quarantined = any("@" in role for role in now.roles.values())
+        return is_quarantined or bool(waits and fleet and fleet.rebalance)
+
+
+def _begun(reports: tuple[PassReport, ...]) -> list[object]:
+    plans = [report.plan for report in reports if report.plan]
+    steps = [step for plan in plans for step in (*plan.creates, *plan.deletes, *plan.operations)]
+    marking = (work for plan in plans if plan.leaving for work in plan.disruptions)
+    return [*steps, *(work for work in marking if work.stage is Stage.MARKED)]

@@ -1,0 +1,174 @@
+"""The guarantees of single features, when a request is sent."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.model import tags
+from controller.spec.values import Action
+from providers.base import InstanceRequest
+from providers.migration import OldVmAction, OldVmChange
+from providers.simulated.world import attachments
+from providers.simulated.world.lifecycle import Phase
+from tests.harness.simulation.moments import (
+    first_name,
+    limits_of,
+    version_in,
+    version_of,
+    with_most_vms,
+)
+from tests.harness.simulation.old_set import old_ref
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from controller.spec.values import Fleet
+    from tests.harness.simulation.change import Change
+    from tests.harness.simulation.disruption_checks import DisruptionChecker
+    from tests.harness.simulation.invariants.disruptions import Disruption
+    from tests.harness.simulation.moments import Moment
+
+_MAY_END_JOBS = frozenset({"Unhealthy", "Failed", "Tombstone", "PoolRemoved"})
+_UNBILLED = frozenset({Phase.DEALLOCATING, Phase.DEALLOCATED, Phase.CREATE_FAILED})
+
+
+def jobs_are_not_ended(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I40: with ``idleFirst``, a healthy VM is not deleted, deallocated or restarted while it has a job."""
+    is_ended = one.action not in {Action.DRAIN, Action.UPDATE, Action.START}
+    is_protected = one.fleet.scale_in.idle_metric and one.reason not in _MAY_END_JOBS
+    if is_ended and is_protected and one.was_healthy and one.vm.name in truth.world.workload.busy:
+        yield f"{one}: it has a job"
+
+
+def kept_vms_stay(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I4: a VM that keeps its disks is deleted only with its fleet, and no other VM as if it had a role."""
+    roles = [moment.roles.get(one.vm.name) for moment in one.moments]
+    is_kept = all(role and role.lstrip("d").startswith("k") for role in roles)
+    if one.action is Action.REPLACE and is_kept and one.reason != "Tombstone":
+        yield f"{one}: it keeps its disks"
+    if one.reason == "QuarantineEnded" and roles == [None] * len(roles):
+        yield f"{one}: it is not in quarantine"
+
+
+def slots_keep_their_data(
+    truth: DisruptionChecker, change: Change, _fleet: Fleet, _moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I41: each VM of a slot gets the disks and the NIC that the first one had, and these are never deleted."""
+    if change.verb == "sweep" and "-slot" in change.names[0]:
+        yield f"{change.names[0]} belongs to a slot and is swept"
+    request = change.request
+    if isinstance(request, InstanceRequest) and tags.SLOT in request.tags:
+        slot = (change.ref.name, request.tags.get(tags.POOL, ""), request.tags[tags.SLOT])
+        parts = sorted(attachments.attached_to(request.document))
+        if truth.slot_parts.setdefault(slot, parts) != parts or any(lost for _, lost in parts):
+            yield f"{request.name} gets {parts}; its slot has {truth.slot_parts[slot]}"
+
+
+def old_vms_stay_until_replaced(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I27: in a migration, an old VM is taken out of service only if enough old and new ones serve."""
+    request = change.request
+    taking = {OldVmAction.DEALLOCATE, OldVmAction.STOP_TRAFFIC}
+    if not (isinstance(request, OldVmChange) and request.action in taking):
+        return
+    name = request.vm.name
+    serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
+    serving -= {name, *(old for old, serves in moments[-1].old_vms.items() if not serves)}
+    serving |= {new for moment in moments for new in moment.serving}
+    wanted = min(spec.replicas for spec in truth.world.specs_of(change.ref) if spec.replicas)
+    wanted = min(wanted, len(truth.members(old_ref(change.ref))))
+    least = wanted - limits_of(fleet, None).missing
+    if all(moment.old_vms.get(name) for moment in moments) and len(serving) < least:
+        yield f"{request.action} of {name}: only {sorted(serving)} serve, and the floor is {least}"
+
+
+def cost_limit_is_kept(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I42: a fleet does not grow beyond its cost limit. Each VM costs at least half as much as a Regular one."""
+    limit, intent = fleet.limits.max_hourly_cost, change.intent
+    if limit is None or change.verb != "create" or intent is None:
+        return
+    if intent.reasons[change.names[0]] not in {"ScaleOut", "WarmPool"}:
+        return
+    # A VM and the one that stands in for it count once.
+    first, last = moments[0], moments[-1]
+    billed = [
+        vm
+        for name, vm in last.vms.items()
+        if name in first.vms and name != change.names[0] and vm.life.phase not in _UNBILLED
+        if not {vm.tags.get(tags.REPLACES), vm.tags.get(tags.SUBSTITUTE_FOR)} & first.vms.keys()
+        if name not in first.disruption_records
+    ]
+    cost = 0.5
+    for pool in with_most_vms(fleet, moments).pools:
+        # So do the VMs of a pool and those of another that takes its place.
+        own = (
+            vm for vm in billed if first_name(pool.name) == first_name(vm.tags.get(tags.POOL, ""))
+        )
+        cost += sum(sorted(0.5 if vm.eviction_policy else 1 for vm in own)[: pool.replicas])
+    if cost > max(limit, truth.most_billed.get(change.ref.name, 0)):
+        yield f"{change.names[0]} raises the cost to at least {cost}, and the limit is {limit}"
+
+
+def waves_keep_their_order(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I43: a fleet does not get an image that is waiting for an earlier wave, where no VM has worked with it."""
+    world, request = truth.world, change.request
+    is_later = world.options.traits.waves and change.ref != world.refs[0]
+    if not (is_later and isinstance(request, InstanceRequest) and fleet.update.is_given):
+        return
+    image = request.document["storageProfile"]["imageReference"]["version"]  # type: ignore[index]  # nested JSON
+    earlier = world.spec_of(world.refs[0])
+    if earlier is None or not earlier.update.is_given or earlier.absent or truth.wiped:
+        return
+    is_waiting = any(
+        version_in(pool).image == image and pool.replicas
+        for pool in with_most_vms(earlier, [truth.moment(earlier.ref)]).pools
+    )
+    in_use = {version_of(vm).image for vm in moments[0].vms.values()}
+    is_new = in_use and image not in in_use
+    if is_waiting and is_new and image not in truth.images_that_worked:
+        yield f"{request.name} gets image {image}, which has not worked in the first wave"
+
+
+def large_edits_are_approved(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I9: an edit that leaves more than ten and 30 % fewer VMs removes none without an approval, however slowly it would."""
+    world, reasons = truth.world, change.intent.reasons.values() if change.intent else ()
+    is_old_vm = isinstance(change.request, OldVmChange) and change.request.action.value != "start"
+    is_removal = is_old_vm or (change.deletes and "ScaleIn" in reasons)
+    if not is_removal or world.approved(fleet):
+        return
+    left = sum(
+        (pool.autoscale.max_replicas if pool.autoscale.metrics else pool.autoscale.min_replicas)
+        if pool.autoscale
+        else pool.replicas
+        for pool in fleet.pools
+    )
+    # VMs beyond what any spec or the load has wanted go without an edit.
+    needed = max(spec.replicas for spec in world.specs_of(change.ref))
+    if fleet.pools[0].autoscale:
+        needed = sum(world.workload.need(change.ref, pool.name) for pool in fleet.pools)
+    had = min(needed, *(_in_place(moment) for moment in moments))
+    if had - left > 10 and (had - left) * 100 > 30 * had:
+        yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
+
+
+def _in_place(moment: Moment) -> int:
+    """Count the working VMs that are in nobody else's place. A new VM of a migration is in that of an old one."""
+    own = moment.proven - moment.roles.keys() - moment.disruption_records.keys()
+    return max(len(own), sum(moment.old_vms.values()))
+
+
+CHECKS = (
+    ("I41", slots_keep_their_data),
+    ("I27", old_vms_stay_until_replaced),
+    ("I42", cost_limit_is_kept),
+    ("I43", waves_keep_their_order),
+    ("I9", large_edits_are_approved),
+)
+"""Each gets the change, its spec, and the true states at the observations of its pass and now."""

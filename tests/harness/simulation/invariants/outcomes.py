@@ -1,0 +1,358 @@
+"""How the work on a fleet must end: it matches its spec, or it has stopped for a true reason, which is reported."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from controller.core.model import tags
+from controller.core.model.conditions import ConditionStatus
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.rollout.progress import Pause, State
+from controller.spec.values import Action
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import TemplateOutcome
+from tests.harness.simulation.moments import (
+    pool_of,
+    recorded_count,
+    version_in,
+    version_of,
+    with_fewest_vms,
+    with_most_vms,
+)
+from tests.harness.simulation.old_set import old_ref
+from tests.harness.simulation.options import Event, Fault
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping
+
+    from controller.core.model.conditions import Condition
+    from controller.core.model.steps import Plan
+    from controller.engine.pass_report import PassReport
+    from controller.spec.values import Fleet, Pool
+    from providers.simulated.world.records import InstanceRecord
+    from tests.harness.simulation.moments import Moment
+    from tests.harness.simulation.world import World
+
+_OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
+_REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
+_NEVER_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
+"""Reasons of ``Ready`` for VMs that differ from a spec which does not ask for their replacement."""
+
+
+@dataclass
+class Situation:
+    """A fleet after the faults: its spec, and its true state."""
+
+    world: World
+    fleet: Fleet
+    now: Moment
+
+    def members_of(self, pool: Pool) -> dict[str, InstanceRecord]:
+        """Return the VMs of a pool."""
+        members = self.now.members.items()
+        return {name: vm for name, vm in members if pool_of(self.fleet, vm) is pool}
+
+    @cached_property
+    def ranges(self) -> list[tuple[Pool, int, int]]:
+        """Each pool with the fewest and the most VMs that it may have."""
+        fewest, most = (count(self.fleet, [self.now]) for count in (with_fewest_vms, with_most_vms))
+        pools = zip(self.fleet.pools, fewest.pools, most.pools, strict=True)
+        return [(pool, low.replicas, high.replicas) for pool, low, high in pools]
+
+    @cached_property
+    def left_by_people(self) -> set[str]:
+        """The VMs that people have stopped or drained with a command."""
+        checker, now = self.world.checker, self.now
+        records = now.disruption_records
+        asked = {name for name, action in checker.asked if action is Action.DRAIN}
+        drained = {name for name in asked & records.keys() if records[name].is_by_person}
+        stopped = checker.stopped.keys() & now.vms.keys()
+        return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
+
+    @property
+    def lacks_vms(self) -> bool:
+        """Whether a member does not work, or a pool has too few."""
+        working = self.now.proven - self.now.drained
+        is_short = any(len(self.members_of(pool)) < most for pool, _, most in self.ranges)
+        return is_short or bool(self.now.members.keys() - working)
+
+    @property
+    def has_surplus(self) -> bool:
+        """Whether the spec wants fewer VMs than there are."""
+        pools = (len(self.members_of(pool)) > pool.replicas for pool in self.fleet.pools)
+        outside = (pool_of(self.fleet, vm) is None for vm in self.now.vms.values())
+        return any(pools) or any(outside) or bool(self.now.old_vms)
+
+    @property
+    def cannot_spare_vm(self) -> bool:
+        """Whether a VM is missing already, or a pool or a voting group is too small to do without one."""
+        has_few_voters = self.fleet.quorum is not None and self.fleet.replicas < 3
+        return self.lacks_vms or has_few_voters or any(low <= 1 for _, low, _ in self.ranges)
+
+    @property
+    def lost_records(self) -> bool:
+        """Whether the scale set has lost its tags, or was for some time managed by a spec without ``update``."""
+        specs = self.world.specs_of(self.fleet.ref)
+        is_wiped = self.fleet.ref.name in self.world.checker.wiped
+        return is_wiped or not all(spec.update.is_given for spec in specs)
+
+    @property
+    def had_failures(self) -> bool:
+        """Whether VMs have failed or were refused, which may have been the fault of their template."""
+        seen, checker = self.world.record.sometimes, self.world.checker
+        failures = seen["deleted as FailedCreate"] or seen["refused Rejected"]
+        return bool(failures or checker.seen_unhealthy or self.lacks_vms)
+
+
+def differences(it: Situation) -> Iterator[tuple[str, str]]:
+    """I20, I31, I35: each pool has its VMs, which serve and run the template of the spec, and all work has ended."""
+    now, fleet = it.now, it.fleet
+    for name in sorted(now.members.keys() - now.proven):
+        yield "I20", f"{name} does not serve: {now.vms[name].life.phase}"
+    for name in sorted(now.members.keys() & now.drained):
+        yield "I31", f"{name} gets no traffic"
+    for name, vm in now.vms.items():
+        if pool_of(fleet, vm) is None and name in now.members:
+            yield "I20", f"{name} is in no pool of the spec"
+    for pool, fewest, most in it.ranges:
+        if not fewest <= len(members := it.members_of(pool)) <= most:
+            yield "I20", f"pool {pool.name!r} wants {fewest} to {most} and has {sorted(members)}"
+        yield from (("I35", words) for words in _unfinished_rollout(it, pool))
+        yield from (("I20", words) for words in _unfinished_scaling(it, pool))
+    if ":" in now.set_tags.get(tags.OPERATIONS, "") and fleet.operations:
+        yield "I20", "the operations are not complete"
+    if fleet.migration and now.old_vms:
+        yield "I20", f"the old VMs {sorted(now.old_vms)} are on"
+    limit = fleet.limits.max_hourly_cost
+    if limit is not None and len(now.vms) < min(limit, sum(most for *_, most in it.ranges)) // 1:
+        yield "I20", f"the cost limit allows more than {sorted(now.vms)}"
+
+
+def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
+    if not it.fleet.update.is_given:
+        return
+    members, progress = it.members_of(pool), it.now.rollout(pool)
+    for name in sorted(members.keys() - it.world.checker.adopted):
+        if version_of(members[name]) != version_in(pool):
+            yield f"{name} runs {version_of(members[name])}"
+    can_be_proven = bool(members.keys() - it.world.checker.adopted)
+    if progress and progress.state is State.ROLLING and can_be_proven:
+        yield f"the rollout has not ended: {progress.text}"
+
+
+def _unfinished_scaling(it: Situation, pool: Pool) -> Iterator[str]:
+    rules, count = pool.autoscale, recorded_count(pool, it.now)
+    if rules is None:
+        return
+    has_daemon = bool(it.world.options.controllers and rules.metrics)
+    need = it.world.workload.need(it.fleet.ref, pool.name) if has_daemon else 0
+    # The autoscaler tolerates a tenth above its target.
+    least = max(rules.min_replicas, min(need - need // 10, rules.max_replicas))
+    if count is not None and not least <= count <= rules.max_replicas:
+        yield f"pool {pool.name!r} has the count {count}, and its load needs {need}"
+    warm = [
+        vm
+        for name, vm in it.now.vms.items()
+        if name in it.now.roles and pool_of(it.fleet, vm) is pool and "@" not in it.now.roles[name]
+    ]
+    if running := [vm.name for vm in warm if vm.life.phase is not Phase.DEALLOCATED]:
+        yield f"the warm VMs {running} are not deallocated"
+    wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
+    is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
+    if is_exact and not it.world.lasting.are_in_force and count is not None and len(warm) != wanted:
+        yield f"pool {pool.name!r} wants {wanted} warm VMs and has {len(warm)}"
+
+
+def _is_full(it: Situation) -> bool:
+    return bool(it.world.lasting.full_zones)
+
+
+def _has_no_quota(it: Situation) -> bool:
+    return bool(it.world.lasting.quotas)
+
+
+def _is_locked(it: Situation) -> bool:
+    return bool(it.world.lasting.locked)
+
+
+def _is_capped(it: Situation) -> bool:
+    return it.fleet.placement.max_per_domain is not None
+
+
+def _has_strangers(it: Situation) -> bool:
+    return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
+
+
+def _has_other_controller(it: Situation) -> bool:
+    options = it.world.options
+    lost = options.strength(Fault.STATE_LOST) or options.strength(Fault.RESTORED)
+    return options.controllers > 1 or bool(lost)
+
+
+def _old_set_is_gone(it: Situation) -> bool:
+    return old_ref(it.fleet.ref).id.lower() not in it.world.region.world.sets
+
+
+TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
+    "ApprovalNeeded": lambda it: it.has_surplus,
+    "Quota": _has_no_quota,
+    "NoCapacity": _is_full,
+    "Spread": lambda it: _is_full(it) or _is_capped(it),
+    "Promise": lambda it: _is_full(it) or _is_capped(it),
+    "DomainCap": _is_capped,
+    "Locked": _is_locked,
+    "Overshoot": _is_locked,
+    "CostLimit": lambda it: it.fleet.limits.max_hourly_cost is not None,
+    "OldSet": lambda it: _old_set_is_gone(it) or not it.fleet.replicas,
+    **dict.fromkeys(("UnknownMember", "SlotUnusable", "IdentityMismatch"), _has_strangers),
+    "OtherController": _has_other_controller,
+    "TemplateUnknown": lambda it: it.world.may_lack_templates,
+    "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
+    "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
+    "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
+    **dict.fromkeys(("RolloutStuck", "NoProgress"), lambda it: it.had_failures),
+    **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
+    **dict.fromkeys(
+        (
+            *("InstancesStopped", "InstancesFailed", "InstancesUnhealthy", "InstancesDrained"),
+            *("AvailabilityUnknown", "NotAdmitted", "IdleUnknown", "DrainStuck", "Held"),
+            *("ReplacementStuck", "RepairFailed", "Meltdown", "ZoneSuspect", "SwitchedOff"),
+        ),
+        lambda it: it.lacks_vms,
+    ),
+}
+"""I37: when each reason of ``Stalled`` is true. ``Deadlock`` never is: no work may wait for other work in a circle."""
+
+
+def true_stall(it: Situation, reports: Iterable[PassReport]) -> str:
+    """Return the reason for which a report says that the fleet is stalled, if it is true; otherwise nothing."""
+    for report in reports:
+        stalled = condition(report, "Stalled")
+        is_true = TRUE_IF.get(stalled.reason, lambda _: False)
+        if stalled.status is ConditionStatus.TRUE and is_true(it):
+            return stalled.reason
+        # A single pass cannot know for how long a VM has not worked.
+        needs_attention = report.status and any(vm.needs_person for vm in report.status.problems)
+        if needs_attention and it.lacks_vms and not it.world.options.controllers:
+            return "NeedsAttention"
+    return ""
+
+
+def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
+    """Return how people have stopped the work on a fleet. It need not be stalled then, but is ready only if it matches its spec."""
+    rollouts = [progress for pool in it.fleet.pools if (progress := it.now.rollout(pool))]
+    happened, left = it.world.events.happened, it.left_by_people
+    for report in reports:
+        assert report.plan is not None
+        if condition(report, "Ready").status is ConditionStatus.TRUE and any(differences(it)):
+            continue
+        if _is_locked(it) and condition(report, "Locked").status is ConditionStatus.TRUE:
+            return "Locked"
+        if Event.PAUSE in happened and any(found.pause is Pause.ASKED for found in rollouts):
+            return "Paused"
+        if Event.UNDO in happened and any(found.is_undone for found in rollouts):
+            return "Undone"
+        if left and not _work_on_others(report.plan, left):
+            return "StoppedByPerson"
+        # An edit is known as one only by the record of the previous template: docs/rollouts.md, "Commands".
+        is_forgotten = any(found.state is State.IDLE for found in rollouts) and it.lost_records
+        if is_forgotten and condition(report, "Ready").reason == "Outdated":
+            return "Outdated"
+    return ""
+
+
+def waits_for_wave(reports: Iterable[PassReport]) -> bool:
+    """Whether a fleet reports that its rollout waits for an earlier wave."""
+    plans = (report.plan for report in reports if report.plan)
+    return any(rollout.state == "Waiting" for plan in plans for rollout in plan.rollouts)
+
+
+def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
+    """I21: whether all reports say that the fleet is ready, as far as its spec asks for changes, and that no work is left."""
+    # VMs that the cost limit withholds keep a fleet from being ready.
+    is_withheld = any(len(it.members_of(pool)) < most for pool, _, most in it.ranges)
+    for report in reports:
+        assert report.plan is not None
+        ready = condition(report, "Ready")
+        is_ready = ready.status is ConditionStatus.TRUE or ready.reason in _NEVER_CHANGED
+        if is_withheld or not is_ready or goes_on(report.plan) or _work_on_others(report.plan, ()):
+            return False
+    return True
+
+
+def condition(report: PassReport, name: str) -> Condition:
+    """Return a condition of a pass that has a plan."""
+    assert report.status is not None
+    return next(found for found in report.status.conditions if found.type == name)
+
+
+def goes_on(plan: Plan) -> bool:
+    """Whether a plan changes something, or waits for a change that Azure has accepted."""
+    is_unconfirmed = any(blocked.reason is Prevented.OPEN_SERIAL for blocked in plan.blocked)
+    steps = [step for step in plan.steps if step not in plan.held]
+    return bool(steps or plan.creating or plan.leaving is not None or is_unconfirmed)
+
+
+def _work_on_others(plan: Plan, left: Iterable[str]) -> bool:
+    """Whether VMs are being worked on or wait for it. Rebalancing only waits for a better place."""
+    return any(
+        work.stage is not Stage.RESTING and work.instance not in left
+        for work in plan.disruptions
+        if not (work.reason in _REBALANCING and work.stage is Stage.PENDING)
+    )
+
+
+def bad_template_is_not_proven(it: Situation) -> Iterator[str]:
+    """I36: the rollout of a template whose VMs never become healthy is never done."""
+    for pool in it.fleet.pools:
+        progress, version = it.now.rollout(pool), version_in(pool)
+        is_bad = TemplateOutcome.NEVER_HEALTHY in it.world.events.outcomes_of(version)
+        runs_it = any(version_of(vm) == version for vm in it.members_of(pool).values())
+        is_done = progress is not None and progress.state is State.DONE
+        had_good_one = it.fleet.update.is_given and it.fleet.ref.name not in it.world.checker.wiped
+        if is_bad and runs_it and is_done and had_good_one:
+            yield f"the rollout of {version} is done, although no VM works with it"
+
+
+def few_creations(it: Situation, since: float) -> Iterator[str]:
+    """I38: without faults or edits, each place gets at most two new VMs that work, and one more for each operation."""
+    worked = it.world.checker.began_to_work
+    new = [name for name, at in worked.items() if at > since and name.startswith(it.fleet.ref.name)]
+    rules = [pool.autoscale for pool in it.fleet.pools]
+    places = sum(found.max_replicas for found in rules if found) or it.fleet.replicas
+    has_maintenance = Event.MAINTENANCE in it.world.events.happened
+    most = places * (2 + len(it.fleet.operations) + has_maintenance) + 2
+    if len(new) > most:
+        yield f"{len(new)} new VMs for {places} places: {new}"
+
+
+def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
+    """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted."""
+    was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
+    for promise, excess in now.items():
+        if excess > max(0, was.get(promise, 0)):
+            zones = [Counter(vm.zone for vm in at.members.values()) for at in (before, it.now)]
+            yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
+
+
+def _broken_promises(fleet: Fleet, moment: Moment) -> Iterator[tuple[str, int]]:
+    """Yield each promise with the number of VMs by which it is broken."""
+    placement, vms = fleet.placement, list(moment.members.values())
+    zones = [zone for zone in placement.zones if zone not in placement.excluded]
+
+    def counts(of: Iterable[InstanceRecord]) -> list[int]:
+        found = Counter(vm.zone for vm in of)
+        return [found[zone] for zone in zones]
+
+    survivors = len(vms) - max(counts(vms))
+    if fleet.quorum:
+        yield "the majority after the loss of a zone", len(vms) // 2 + 1 - survivors
+    if spare := sum(pool.spare for pool in fleet.pools):
+        yield "spare: Zone", fleet.replicas - spare - survivors
+    for pool in () if placement.weights else fleet.pools:
+        in_zones = counts(vm for vm in vms if pool_of(fleet, vm) is pool)
+        yield f"maxSkew of pool {pool.name!r}", max(in_zones) - min(in_zones) - placement.max_skew

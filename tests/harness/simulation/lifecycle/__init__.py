@@ -1,1 +1,0 @@
-"""Lifecycle worlds: runs with rollouts, drains, repairs, operations and commands of people."""

@@ -1,0 +1,193 @@
+"""The true state of a fleet at one time, and what its spec allows then. Only the parsing of tags and specs is the controller's."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import re
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values, tags
+from controller.core.model.serials import serial_of
+from controller.core.rollout.progress import key_of_pool
+from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Fleet, Pool, Share
+    from providers.simulated.world.records import InstanceRecord
+
+
+@dataclass(frozen=True, slots=True)
+class Moment:
+    """A fleet at one time.
+
+    Attributes:
+        at: The time.
+        vms: The managed VMs that are not being deleted, by name.
+        healthy: Those whose application works. A VM that others restart counts, because Azure shows it as running.
+        proven: Healthy VMs that run without an error, and whose extensions are installed.
+        drained: Those that a load balancer or a hook has taken out of service.
+        disruption_records: The records on the scale set, by name of the VM.
+        progress: The rollouts on the scale set, by key of the pool.
+        set_tags: The tags of the scale set.
+        roles: The VMs that are warm or in quarantine, with what their entry says besides the serial number.
+        old_vms: The VMs of a migration's old set that are not deallocated, and whether each serves.
+    """
+
+    at: float
+    vms: Mapping[str, InstanceRecord]
+    healthy: frozenset[str]
+    proven: frozenset[str]
+    drained: frozenset[str]
+    disruption_records: Mapping[str, DisruptionRecord]
+    progress: Mapping[str, Progress]
+    set_tags: Mapping[str, str]
+    roles: Mapping[str, str]
+    old_vms: Mapping[str, bool]
+
+    @property
+    def serving(self) -> frozenset[str]:
+        """The VMs that answer new connections."""
+        return self.healthy - self.drained
+
+    @property
+    def members(self) -> dict[str, InstanceRecord]:
+        """The VMs that take a place in their pool."""
+        return {name: vm for name, vm in self.vms.items() if name not in self.roles}
+
+    def is_set_aside(self, name: str) -> bool:
+        """Whether a VM has a role, and is no member that is only on its way to it."""
+        return name in self.roles and not {"-", "?"}.intersection(self.roles[name])
+
+    def rollout(self, pool: Pool) -> Progress | None:
+        """Return the rollout of a pool."""
+        return self.progress.get(key_of_pool(pool.name))
+
+
+def roles_of(vms: Iterable[InstanceRecord], set_tags: Mapping[str, str]) -> dict[str, str]:
+    """Return the VMs with a role: by the lists of the scale set, or else by their own tag (docs/tags.md)."""
+    words = " ".join(tag_values.joined(set_tags, name) for name in (tags.WARM, tags.QUARANTINE))
+    entries: dict[int | None, str] = {}
+    for serial, rest in re.findall(r"(?:^| )(\d+)(\S*)", words):
+        if entries.get(int(serial), "x") == "x":
+            entries[int(serial)] = rest
+    found = {vm.name: entries.get(serial_of(vm.name), vm.tags.get(tags.ROLE, "x")) for vm in vms}
+    return {name: role for name, role in found.items() if role != "x"}
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """How many VMs a pool or a fleet wants, may have in addition, and may lack."""
+
+    wanted: int
+    surge: int
+    missing: int
+
+
+def first_name(pool: str) -> str:
+    """Return the name that a pool had before it was renamed."""
+    return pool.removesuffix(RENAMED)
+
+
+def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
+    """Return the pool of a VM; None if the spec no longer has it."""
+    name = first_name(vm.tags.get(tags.POOL, ""))
+    return next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
+
+
+def version_of(vm: InstanceRecord) -> Version:
+    """Return what a VM runs."""
+    user_data = _decoded(vm.document.get("userData"))
+    return Version(str(vm.image_version), user_data, vm.size == SCARCE_SIZE)
+
+
+def version_in(pool: Pool) -> Version:
+    """Return what the spec asks for."""
+    document = pool.template.document
+    image = document["storageProfile"]["imageReference"]["version"]  # type: ignore[index]  # nested JSON
+    is_scarce = pool.sizes[0].name == SCARCE_SIZE
+    return Version(str(image), _decoded(document.get("userData")), is_scarce)
+
+
+def _decoded(user_data: object) -> str:
+    return base64.b64decode(str(user_data or "")).decode()
+
+
+def with_most_vms(fleet: Fleet, moments: Sequence[Moment]) -> Fleet:
+    """Return the spec with the highest count that each pool may have had at these times as its ``replicas``."""
+    return _with_replicas(fleet, [max(_counts(pool, moments)) for pool in fleet.pools])
+
+
+def with_fewest_vms(fleet: Fleet, moments: Sequence[Moment]) -> Fleet:
+    """Return the spec with the lowest count that each pool may have had at these times as its ``replicas``.
+
+    The spec does not say which pool lacks the VMs that a cost limit withholds, nor how far a migration is.
+    """
+    counts = [min(_counts(pool, moments)) for pool in fleet.pools]
+    if fleet.migration and any(moment.old_vms for moment in moments):
+        return _with_replicas(fleet, [0] * len(counts))
+    withheld = 0
+    if (limit := fleet.limits.max_hourly_cost) is not None and fleet.quorum is None:
+        billed = max(len(moment.roles) for moment in moments)
+        withheld = max(0, with_most_vms(fleet, moments).replicas + billed - int(limit))
+    return _with_replicas(fleet, [max(0, count - withheld) for count in counts])
+
+
+def _with_replicas(fleet: Fleet, counts: Sequence[int]) -> Fleet:
+    if counts == [pool.replicas for pool in fleet.pools]:
+        return fleet
+    pools = zip(fleet.pools, counts, strict=True)
+    return replace(fleet, pools=tuple(replace(pool, replicas=count) for pool, count in pools))
+
+
+def _counts(pool: Pool, moments: Sequence[Moment]) -> list[int]:
+    """Return what the autoscaler has recorded for a pool, or else its limits."""
+    rules = pool.autoscale
+    if rules is None:
+        return [pool.replicas]
+    counts = []
+    for moment in moments:
+        count = recorded_count(pool, moment)
+        limits = [rules.min_replicas, rules.max_replicas]
+        counts += limits if count is None else [count, sorted([count, *limits])[1]]
+    return counts
+
+
+def recorded_count(pool: Pool, moment: Moment) -> int | None:
+    """Return the count of a pool in the tag of its scale set."""
+    key = hashlib.sha256(pool.name.encode()).hexdigest()[:4]
+    found = re.search(rf"{key}=(\d+)/", tag_values.joined(moment.set_tags, tags.REPLICAS))
+    return int(found[1]) if found else None
+
+
+def limits_of(fleet: Fleet, pool: Pool | None) -> Limits:
+    """Return the limits of a pool, or of the whole fleet: a percentage applies to each pool, a number to the fleet."""
+    surge, missing = fleet.update.max_surge, fleet.update.max_unavailable
+    pools = fleet.pools if pool is None else [pool]
+    wanted = sum(part.replicas for part in pools)
+    lacking = [_share(missing, part.replicas, up=False) for part in pools]
+    more = [
+        max(_share(surge, part.replicas, up=True), not lacks)
+        for part, lacks in zip(pools, lacking, strict=True)
+    ]
+    found = Limits(
+        wanted,
+        sum(more) if surge.is_percentage else max(more),
+        sum(lacking) if missing and missing.is_percentage else max(lacking),
+    )
+    if fleet.identity:
+        # The old VM of a slot is deleted first.
+        found = Limits(wanted, 0, max(1, found.missing))
+    is_voting = fleet.quorum is not None
+    return Limits(wanted, min(1, found.surge), min(1, found.missing)) if is_voting else found
+
+
+def _share(share: Share | None, replicas: int, *, up: bool) -> int:
+    if share is None or not share.is_percentage:
+        return share.number if share else 0
+    return (replicas * share.number + 99 * up) // 100

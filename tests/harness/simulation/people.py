@@ -1,0 +1,162 @@
+"""The people who look after the fleets of a run: their mistakes in edits, and what they do when a fleet has stopped."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.model.tags import FLEET, OWNER, SLOT, owner_mark
+from providers.base import Health
+from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import ForeignEdit
+from tests.harness.simulation.approval_tokens import tokens_for
+from tests.harness.simulation.moments import version_of
+from tests.harness.simulation.options import Event
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from providers.base import ScaleSetRef
+    from tests.harness.simulation.spec_text import DesiredFleet
+    from tests.harness.simulation.world import World
+
+_OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED, Phase.START_FAILED})
+_BLOCKS = ("drain", "repair", "rebalance", "spare_zone", "cost", "update", "workers", "warm")
+_NEED_NEW_TEMPLATE = frozenset(
+    {
+        "RolledBack",
+        "RolloutStuck",
+        "NoProgress",
+        "TemplateUnknown",
+        "NeedsReplacement",
+        "Undone",
+        "Outdated",
+    }
+)
+_LIMITS = ("cost", "zone_cap", "block", "migration")
+_ENOUGH_FOR_A_POOL = 3
+
+
+class People:
+    """Makes mistakes and removes obstacles."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._before_mistake: dict[str, DesiredFleet] = {}
+        self.mistakes: dict[Event, Callable[[ScaleSetRef], object]] = {
+            Event.TYPO: self._drop_digit,
+            Event.BLOCK_LOST: self._lose_block,
+            Event.METRICS_LOST: self._lose_metrics,
+        }
+
+    # ---- mistakes
+
+    def intended(self, ref: ScaleSetRef) -> DesiredFleet:
+        """Return the spec without its mistakes."""
+        return self._before_mistake.get(ref.name, self._world.desired[ref.name])
+
+    def _commit_mistake(self, ref: ScaleSetRef, wrong: DesiredFleet) -> bool:
+        intended = self.intended(ref)
+        is_made = wrong != self._world.desired[ref.name] and self._world.actors.commit_spec(wrong)
+        if is_made:
+            self._before_mistake[ref.name] = intended
+        return is_made
+
+    def _drop_digit(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        fewer = desired.traits.number(desired.replicas // 10)
+        return self._commit_mistake(ref, replace(desired, replicas=fewer))
+
+    def _lose_block(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        blocks = [name for name in _BLOCKS if name in desired.traits.names]
+        traits = desired.traits.without(self._world.rng.sample(blocks, min(1, len(blocks))))
+        return self._commit_mistake(ref, replace(desired, traits=traits))
+
+    def _lose_metrics(self, ref: ScaleSetRef) -> bool:
+        return self._commit_mistake(ref, replace(self._world.desired[ref.name], has_metrics=False))
+
+    # ---- remedies
+
+    @property
+    def have_work(self) -> bool:
+        """Whether something is left that could make a fleet change later: a lasting condition, or a bad template."""
+        world = self._world
+        return world.lasting.are_in_force or any(map(self._has_bad_template, world.refs))
+
+    def remove_obstacles(self, obstacles: Mapping[str, str], *, again: bool) -> None:
+        """End all that can stop a fleet. If one has stopped ``again``, its spec gets more room too."""
+        world = self._world
+        world.lasting.forget()
+        world.end_faults(ends_illnesses=True)
+        self._restore_owners()
+        for ref in world.refs:
+            obstacle = obstacles[ref.name]
+            world.events.undo_commands(ref)
+            self._repair_vms(ref)
+            self._undo_mistakes(ref)
+            if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
+                world.events.correct_template(ref)
+            elif again and obstacle and obstacle != "ApprovalNeeded":
+                self._make_room(ref)
+        self.approve_specs()
+
+    def approve_specs(self) -> None:
+        """Commit approvals of everything that the specs ask for."""
+        world = self._world
+        world.fix_specs()
+        for fleet in [world.repository.known[digest] for digest in world.digests_now]:
+            world.approvals.add(fleet.spec_digest)
+            tokens = tokens_for(world.region, fleet, every=True)
+            world.desired[fleet.ref.name] = replace(world.desired[fleet.ref.name], approval=tokens)
+        world.fix_specs()
+
+    def _undo_mistakes(self, ref: ScaleSetRef) -> None:
+        if before := self._before_mistake.pop(ref.name, None):
+            desired = self._world.desired[ref.name]
+            traits = replace(before.traits, pools=desired.traits.pools)
+            corrected = replace(desired, replicas=before.replicas, traits=traits, has_metrics=True)
+            self._world.actors.commit_spec(corrected)
+
+    def _make_room(self, ref: ScaleSetRef) -> None:
+        """Remove the limits of a spec, and give each pool so many VMs that it can do without one."""
+        desired = self._world.desired[ref.name]
+        counts = tuple(max(count, _ENOUGH_FOR_A_POOL) for count in desired.numbers.values())
+        traits = desired.traits.without(_LIMITS)
+        replicas = traits.number(sum(counts))
+        self._world.record.hit("spec got more room")
+        self._world.actors.commit_spec(
+            replace(desired, replicas=replicas, shares=counts, traits=traits)
+        )
+
+    def _has_bad_template(self, ref: ScaleSetRef) -> bool:
+        world = self._world
+        versions = [version_of(vm) for vm in world.checker.moment(ref).members.values()]
+        desired = world.desired[ref.name]
+        versions += desired.versions[: len(desired.numbers)]
+        return any(map(world.events.outcomes_of, versions))
+
+    def _repair_vms(self, ref: ScaleSetRef) -> None:
+        """Start and repair VMs. Evenkeel does that only with ``repair``, and never for one that a person has stopped."""
+        world, region = self._world, self._world.region.world
+        for vm in world.checker.moment(ref).members.values():
+            repaired = replace(vm, problem=None, health=Health.HEALTHY)
+            if vm.life.phase in _OFF:
+                world.checker.by_people.add(vm.name.lower())
+                world.checker.note_foreign_change(vm.name)
+                region.begin(repaired, Phase.STARTING, world.now)
+            elif vm.life.phase is Phase.DEGRADED and not world.events.outcomes_of(version_of(vm)):
+                region.begin(repaired, Phase.RUNNING, world.now)
+            elif vm.health is not Health.HEALTHY:
+                region.store(replace(vm, health=Health.HEALTHY))
+
+    def _restore_owners(self) -> None:
+        """Restore lost owner tags, and delete copies of VMs that claim a slot."""
+        region = self._world.region.world
+        for vm in list(region.vms):
+            if FLEET in vm.tags and OWNER not in vm.tags:
+                restored = ForeignEdit(0, vm.name, {OWNER: owner_mark(vm.ref)})
+                events.apply(region, restored, self._world.now)
+            elif vm.name.lower() in self._world.checker.copies and SLOT in vm.tags:
+                region.vms.drop(vm)
