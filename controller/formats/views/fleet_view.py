@@ -94,7 +94,7 @@ class FleetView:
             return NOT_SEEN
         known = self.condition_history.conditions if self.condition_history else ()
         is_stopped = any(one.reason == CHANGES_STOPPED for one in known)
-        return "Stalled" if is_stopped and self.status.summary != "Ready" else self.status.summary
+        return "Stalled" if is_stopped else self.status.summary
 
 
 @dataclass(frozen=True, slots=True)

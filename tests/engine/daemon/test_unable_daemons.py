@@ -196,7 +196,7 @@ class SlowNetwork(Network):
 
 
 def test_disk_fills_during_a_pass() -> None:
-    """A fleet that becomes stalled during a pass keeps that time when the pass ends."""
+    """A fleet that becomes stalled during a pass keeps that time when the pass ends, and ``get`` agrees with the page."""
 
     async def script(setup: DaemonSetup) -> None:
         setup.daemon.accept(accepted_specs(fleet_named("web", 0)))
@@ -206,6 +206,7 @@ def test_disk_fills_during_a_pass() -> None:
         first = stalled(setup)
         await setup.until(lambda: setup.state("web").passes > passes)
         assert stalled(setup) == first
+        assert fleet_item(setup.state("web"))["status"] == health_of(setup.state("web")).status
 
     run_daemon(script, around=SlowNetwork)
 
