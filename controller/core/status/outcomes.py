@@ -60,7 +60,7 @@ def overdue(due_at: datetime, now: datetime) -> Iterator[Alert]:
     """Yield the alert of a fleet whose pass is much too late."""
     if now - due_at > LASTING:
         words = f"its pass was due at {due_at:%Y-%m-%d %H:%M:%S} UTC, and has not ended"
-        yield Alert(Kind.NOT_OBSERVED, Kind.NOT_OBSERVED, words, LASTING)
+        yield Alert(Kind.NOT_OBSERVED, due_at.isoformat(), words, LASTING)
 
 
 def find_outcomes(last: LastPass) -> Iterator[Alert]:
