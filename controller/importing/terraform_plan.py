@@ -6,13 +6,14 @@ names, and the plan's copy of the configuration says to which resource an argume
 
 from __future__ import annotations
 
-import json
 import re
+from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+from controller.importing import hcl
 from controller.importing.inventory import (
     AVAILABILITY_SETS,
     RULE_ASSOCIATIONS,
@@ -25,6 +26,7 @@ from controller.importing.inventory import (
     text,
 )
 from controller.importing.supplied_values import set_options
+from controller.importing.terraform_removal import INSTANCE_KEY
 from providers.arm_templates.values import Unknown
 
 if TYPE_CHECKING:
@@ -76,20 +78,28 @@ _LINK = re.compile(
 """Arguments that say to which set, VM or interface a resource belongs."""
 _LATE_DEFAULTS = {"disable_password_authentication": True}
 """Defaults of the provider that differ from Azure's, and that it applies only when it creates the resource."""
+_BLOCKS = re.compile(
+    r".+\.public_ip_address|(?:.+\.)?(?:extension|data_disk|network_interface|ip_configuration|identity|plan|secret"
+    r"|admin_ssh_key|boot_diagnostics|additional_capabilities|diff_disk_settings|gallery_application|priority_mix)"
+)
+"""Paths of blocks that are unknown if they are dynamic, although the plan's copy of the configuration lacks them."""
 _PREFIX = re.compile(r"azurerm_(?:linux_|windows_|orchestrated_)?")
-_KEY = r'\[(?:"(?:[^"\\]|\\.)*"|[0-9]+)\]'
-_CALL = re.compile(rf"module\.([\w-]+)(?:{_KEY})?")
+_CALL = re.compile(rf"module\.([\w-]+)(?:{INSTANCE_KEY})?")
 _OUTPUT = re.compile(rf"({_CALL.pattern})\.([\w-]+)")
 _OWN_KEY = frozenset({"count.index", "each.key"})
 
 
 @dataclass(frozen=True)
 class Plan:
-    """The output of ``terraform show -json`` for a plan. ``subscription`` may be empty."""
+    """The output of ``terraform show -json`` for a plan. ``subscription`` may be empty.
+
+    While ``attributes`` are read, ``assumed`` gets the address and the argument of each value that a reference gave.
+    """
 
     document: Resource
     subscription: str
     supplied: SuppliedValues
+    assumed: set[tuple[str, str]] = field(default_factory=set)
 
     @cached_property
     def changes(self) -> dict[str, Resource]:
@@ -156,24 +166,39 @@ class Plan:
         """Return what ``--set`` or a reference gives, or else ``Unknown``."""
         if path == ("id",):
             return self._id(change)
-        block = at(self._configuration(change), ".".join(("expressions", *path[:-1])))
-        # What the configuration does not set is left to Azure, as in a template. But it does not show dynamic blocks.
-        if isinstance(block, Mapping) and path[-1] not in {*block, "extension"}:
-            return _LATE_DEFAULTS.get(path[-1])
+        block, name = self._written_block(change, path[:-1]), path[-1]
+        # What the configuration does not set is left to Azure, as in a template.
+        if block and name not in block and not _BLOCKS.fullmatch(".".join(path)):
+            return _LATE_DEFAULTS.get(name)
         label = ".".join((text(change, "address"), *path))
-        given = self.supplied.find(label, "string" if path[-1].endswith("settings") else "")
+        given = self.supplied.find(label, "string" if name.endswith("settings") else "")
         if given is not None:
             return given
-        return self._referred_to(change, path) or Unknown((label,))
+        if found := self._referred_to(change, name, block.get(name)):
+            self.assumed.add((text(change, "address"), name))
+        return found or Unknown((label,))
 
-    def _referred_to(self, change: Resource, path: tuple[str, ...]) -> str | list[str] | None:
+    def _written_block(self, change: Resource, path: tuple[str, ...]) -> Resource:
+        """Return the expressions of the block at a path of the values; empty if it is not certain which block that is."""
+        if len(path) % 2:
+            return {}
+        block, values = mapping(self._configuration(change), "expressions"), _values(change)
+        for kind, index in zip(path[::2], path[1::2], strict=True):
+            count = len(entries(block, kind))
+            # Dynamic blocks shift the others, and Terraform sorts extensions.
+            if count != len(entries(values, kind)) or (kind == "extension" and count > 1):
+                return {}
+            block, values = mapping(block, f"{kind}.{index}"), mapping(values, f"{kind}.{index}")
+        return block
+
+    def _referred_to(
+        self, change: Resource, argument: str, expression: object
+    ) -> str | list[str] | None:
         """Return the id of the resource that an argument refers to; in a list if the argument is one."""
-        name, _, ending = path[-1].rpartition("_")
+        name, _, ending = argument.rpartition("_")
         if ending not in {"id", "ids"}:
             return None
-        expression = at(self._configuration(change), ".".join(("expressions", *path)))
-        module = text(change, "module_address")
-        target = self._target(expression, module, at(change, "index"))
+        target = self._target(expression, text(change, "module_address"), change)
         # With a resource of another type, the expression does more than name its id.
         fits = _kind(target) in _KINDS_OF_ARGUMENTS.get(name, name).split()
         found = self._id(target) if fits else None
@@ -225,24 +250,42 @@ class Plan:
         address = f"{text(change, 'type')}.{text(change, 'name')}"
         return next((one for one in blocks if text(one, "address") == address), {})
 
-    def _target(self, expression: object, module: str, key: object) -> Resource:
-        """Return the instance to which an expression refers; empty unless there is exactly one."""
+    def _target(self, expression: object, module: str, owner: Resource) -> Resource:
+        """Return the instance to which an expression of ``owner`` refers; empty unless there is exactly one."""
         listed = [str(one) for one in entries(expression, "references")]
         named = [one for one in listed if one not in _OWN_KEY]
         # Terraform lists each reference with all its shorter forms, the longest first.
-        if not named or not all(named[0].startswith(one) for one in named):
+        if not named or not all(_is_within(named[0], one) for one in named):
             return {}
         reference, prefix = named[0].removesuffix(".id"), f"{module}." if module else ""
         if reference.startswith("var.") and (calls := list(_CALL.finditer(module))):
             given = mapping(self._module(module), "expressions").get(reference.removeprefix("var."))
-            return self._target(given, module[: max(calls[-1].start() - 1, 0)], None)
+            return self._target(given, module[: max(calls[-1].start() - 1, 0)], {})
         if output := _OUTPUT.fullmatch(reference):
             inner = prefix + output[1]
             value = at(self._module(inner), f"module.outputs.{output[3]}.expression")
-            return self._target(value, inner, None)
-        index = f"[{json.dumps(key, ensure_ascii=False)}]" if _OWN_KEY & set(listed) else ""
+            return self._target(value, inner, {})
         address = prefix + reference
-        return self.changes.get(address) or self.changes.get(address + index, {})
+        if address in self.changes or _OWN_KEY.isdisjoint(listed):
+            return self.changes.get(address, {})
+        # If the counts differ, the index is probably computed, as in `floor(count.index / 2)`.
+        own_count = self._counts[_without_index(text(owner, "address"))]
+        if "count.index" in listed and self._counts[address] != own_count:
+            return {}
+        return self.changes.get(f"{address}[{hcl.expression(at(owner, 'index'))}]", {})
+
+    @cached_property
+    def _counts(self) -> Counter[str]:
+        addresses = {text(one, "address") for one in entries(self.document, "resource_changes")}
+        return Counter(map(_without_index, addresses))
+
+
+def _without_index(address: str) -> str:
+    return re.sub(r"\[[0-9]+\]$", "", address)
+
+
+def _is_within(reference: str, shorter: str) -> bool:
+    return f"{reference}.".startswith((f"{shorter}.", f"{shorter}["))
 
 
 def _values(change: Resource) -> Resource:

@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
     from controller.importing.inventory import Inventory, Resource
 
-_KEY = re.compile(r'\[(?:"(?:[^"\\]|\\.)*"|[0-9]+)\]')
+INSTANCE_KEY = r'\[(?:"(?:[^"\\]|\\.)*"|[0-9]+)\]'
 _BLOCK = re.compile(r"[\w-]+(?:\.[\w-]+)+")
-_OWNERS = ("virtual_machine_id", "source_vm_id", "network_interface_id")
-"""Arguments by which a resource with an id of its own belongs to a VM, such as its backup."""
+_OWNERS = ("virtual_machine_id", "source_vm_id", "network_interface_id", "target_resource_id")
+"""Arguments by which a resource with an id of its own belongs to a VM or the set, such as a backup or an autoscale setting."""
 _BLOCKS = """\
 # Put these blocks in the root module (Terraform 1.7 or newer), and delete the resource blocks that they name.
 # `terraform apply` then forgets these resources and destroys nothing.
@@ -63,7 +63,7 @@ def removed_blocks(inventories: Iterable[Inventory]) -> str:
 
 
 def _block_of(address: str) -> str:
-    return _KEY.sub("", address)
+    return re.sub(INSTANCE_KEY, "", address)
 
 
 def _commands(addresses: Collection[str]) -> Iterator[str]:

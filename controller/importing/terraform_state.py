@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
+from controller.importing.hcl import expression
 from controller.importing.inventory import CannotImportError, at, entries, mapping, text
 from controller.importing.old_sets import is_old
 from controller.importing.secrets import as_secrets, under_secret_names
@@ -52,6 +52,11 @@ def inventories_in_plan(plan: Plan, file: str) -> list[Inventory]:
             f"{file} is a plan that has failed, and may lack resources",
             "mend the errors of `terraform plan`, or import the state",
         )
+    if at(plan.document, "complete") is False:
+        raise CannotImportError(
+            f"{file} is a plan of only some resources",
+            "plan without -target, or import the state",
+        )
     unplaced, found = plan.unplaced(), []
     for address, change in plan.changes.items():
         attributes = plan.attributes[address]
@@ -84,6 +89,11 @@ def _not_applied(inventory: Inventory, plan: Plan, pending: Sequence[str]) -> It
     parts = addresses_of(inventory, {one: plan.attributes[one] for one in pending})
     if names := [quoted(address) for address, is_part in parts.items() if is_part]:
         yield f"The plan has not been applied: it creates or changes {some(names)}"
+    if assumed := sorted({quoted(name) for address, name in plan.assumed if parts.get(address)}):
+        yield (
+            f"The plan has no value yet for {', '.join(assumed)}. Each is taken for the id of the one resource that it "
+            "refers to. If its expression does more, such as listing another id, give the value with --set"
+        )
 
 
 def _inventories(found: Sequence[_Found], file: str) -> list[Inventory]:
@@ -110,7 +120,7 @@ def _in_state(state: Resource) -> Iterator[_Found]:
         )
         for instance in entries(resource, "instances"):
             key = at(instance, "index_key")
-            index = "" if key is None else f"[{json.dumps(key)}]"
+            index = "" if key is None else f"[{expression(key)}]"
             attributes = mapping(instance, "attributes")
             marked = [
                 at(attributes, _dotted(one)) for one in entries(instance, "sensitive_attributes")

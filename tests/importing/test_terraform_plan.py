@@ -47,6 +47,7 @@ def test_new_resources_are_linked(shell: Shell) -> None:
     assert [one["sizeGiB"] for one in template["dataDisks"]] == [256]
     assert [one["name"] for one in template["extensions"]] == ["monitor"]
     assert "has not been applied" in said(ran)
+    assert '"subnet_id", "virtual_machine_id", "virtual_machine_scale_set_id". Each is' in said(ran)
     assert [one for one in ("unknown", "ot imported", "by password") if one in said(ran)] == []
 
 
@@ -74,6 +75,7 @@ def test_unknown_is_not_absent(shell: Shell) -> None:
     "references",
     [
         ["local.subnet"],
+        ["azurerm_subnet.apps.id", "azurerm_subnet.apps", "azurerm_subnet.app"],
         ["azurerm_virtual_network.shop.id", "azurerm_virtual_network.shop"],
         ["azurerm_subnet.apps.id", "azurerm_subnet.apps", "var.other"],
     ],
@@ -87,6 +89,25 @@ def test_subnet_is_not_guessed(shell: Shell, references: list[str]) -> None:
     assert (ran.code, ran.out, "ip_configuration.0.subnet_id=VALUE" in ran.err) == (1, "", True)
     ran = from_plan(shell, plan, "web", "--set", f"subnet_id={SUBNET}")
     assert parsed(ran.out)["spec"]["template"]["network"]["subnet"] == SUBNET
+
+
+def test_sorted_and_dynamic_blocks(shell: Shell) -> None:
+    """Unknown settings of an extension that Terraform has moved, and dynamic data disks, are not taken for absent."""
+    plan = saved("plan-new")
+    web, kind = change(plan, WEB), {"publisher": "P", "type_handler_version": "1.0"}
+    expressions(plan, WEB)["extension"] = [{"name": {}, "settings": {}}, {"name": {}}]
+    web["after"]["extension"] = [kind | {"name": one, "type": one} for one in ("a", "z")]
+    web["after_unknown"] |= {"extension": [{}, {"settings": True}], "data_disk": True}
+    missing = parsed(from_plan(shell, plan, "web").out)["spec"]["template"]["missing"]
+    assert sorted(missing) == ["unknown.data_disk", "unknown.extension.1.settings"]
+
+
+def test_computed_index_is_not_guessed(shell: Shell) -> None:
+    """With more disks than attachments, the plan does not show which disk an attachment gets."""
+    plan = saved("plan-new")
+    disk = next(one for one in plan["resource_changes"] if one["type"] == "azurerm_managed_disk")
+    plan["resource_changes"].append(disk | {"address": "azurerm_managed_disk.db[2]", "index": 2})
+    assert "managed_disk_id=VALUE" in said(from_plan(shell, plan, "db"))
 
 
 def test_resource_of_unknown_vm_is_named(shell: Shell) -> None:
@@ -108,9 +129,10 @@ def test_deleted_and_forgotten_resources(shell: Shell) -> None:
 
 
 def test_incomplete_plans_are_refused(shell: Shell) -> None:
-    """A plan that has failed, or that names no subscription, gets an error and no spec."""
+    """A plan that has failed, has targets or names no subscription, gets an error and no spec."""
     for ran, words in (
         (from_plan(shell, saved("plan-new") | {"errored": True}, "db"), "has failed"),
+        (from_plan(shell, saved("plan-new") | {"complete": False}, "db"), "without -target"),
         (from_state(shell, saved("plan-new")), "add --subscription"),
     ):
         assert (ran.code, ran.out, words in said(ran)) == (1, "", True)
