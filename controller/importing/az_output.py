@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
 from controller.importing.file_inventory import inventories_in
-from controller.importing.inventory import CannotImportError, at, entries, present, text
+from controller.importing.inventory import EVICTED, CannotImportError, at, entries, present, text
 from providers.arm_templates.values import UNKNOWN
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ _OF_AZ = frozenset(
     "additionalProperties fqdns macAddresses powerState privateIps publicIps resourceGroup".split()  # noqa: SIM905 -- one line instead of 7
 )
 _EXTENSION_TYPES = ("typePropertiesType", "virtualMachineExtensionType", "type1")
-_EVICTED = (
-    "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them"
-)
+_BETWEEN_FILES = " \t\r\n\N{BYTE ORDER MARK}"
 
 
 def inventories_in_output(
@@ -61,9 +59,7 @@ def inventories_in_output(
         for one in inventories_in(read, file)
     ]
     supplied.check_all_used()
-    return [
-        replace(one, not_adopted=dict.fromkeys(_named(one, evicted), _EVICTED)) for one in found
-    ]
+    return [replace(one, not_adopted=dict.fromkeys(_named(one, evicted), EVICTED)) for one in found]
 
 
 def _printed(content: bytes, file: str) -> Iterator[Resource]:
@@ -74,7 +70,7 @@ def _printed(content: bytes, file: str) -> Iterator[Resource]:
         while rest or not documents:
             document, end = json.JSONDecoder(parse_constant=str).raw_decode(rest)
             documents.append(document)
-            rest = rest[end:].lstrip()
+            rest = rest[end:].lstrip(_BETWEEN_FILES)
     except ValueError as error:
         raise CannotImportError(
             f"{file} is not JSON: {error}", "save the output of az with --output json"

@@ -18,6 +18,8 @@ AVAILABILITY_SETS = "Microsoft.Compute/availabilitySets"
 VMS = "Microsoft.Compute/virtualMachines"
 RULE_ASSOCIATIONS = "/providers/Microsoft.Insights/dataCollectionRuleAssociations"
 AUTOSCALE = "Microsoft.Insights/autoscalesettings"
+EVICTED = "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them"
+"""Why such VMs are not adopted."""
 
 _SET_ID = re.compile(
     rf"/subscriptions/([^/]+)/resourceGroups/([^/]+)/providers/{re.escape(SETS)}/([^/]+)/?",

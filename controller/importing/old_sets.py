@@ -7,6 +7,7 @@ import shlex
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.phrases import some
 from controller.core.model.tags import MIGRATE_TO
 from controller.importing.commented_yaml import quoted
 from controller.importing.inventory import (
@@ -74,7 +75,10 @@ def successor(old: Inventory, name: str) -> Inventory:
     is_taken = name == old.ref.name.lower()
     ref = replace(old.ref, name=f"{name}{_SUFFIX}" if is_taken else name)
     scale_set = {**old.scale_set, "properties": model | {"orchestrationMode": "Flexible"}}
-    return replace(old, ref=ref, scale_set=scale_set, migrate_from=source, not_adopted={})
+    warnings = (*old.warnings, *_lacking_vms(old))
+    return replace(
+        old, ref=ref, scale_set=scale_set, migrate_from=source, not_adopted={}, warnings=warnings
+    )
 
 
 def add_migration(draft: Draft, inventory: Inventory) -> None:
@@ -88,6 +92,13 @@ def add_migration(draft: Draft, inventory: Inventory) -> None:
         if capacity is None:
             draft.warnings.append("The capacity of the old set is unknown: set `replicas`")
     draft.warnings += _before_migration(draft, inventory)
+
+
+def _lacking_vms(inventory: Inventory) -> Iterator[str]:
+    known = {text(vm, "id").lower() for vm in inventory.vms}
+    listed = (text(vm, "id") for vm in entries(inventory.scale_set, "properties.virtualMachines"))
+    if names := [quoted(one.rpartition("/")[2]) for one in listed if one.lower() not in known]:
+        yield f"The file lacks {some(names)} of the old set, so the spec has too few VMs. Add them and import again"
 
 
 def _before_migration(draft: Draft, inventory: Inventory) -> Iterator[str]:

@@ -17,6 +17,7 @@ from controller.importing.fleet_spec import check_suitable
 from controller.importing.inventory import (
     AUTOSCALE,
     AVAILABILITY_SETS,
+    EVICTED,
     RULE_ASSOCIATIONS,
     SETS,
     CannotImportError,
@@ -47,7 +48,7 @@ _AT_ONCE = 16
 _REFUSED = (Forbidden, Conflict, NotFound, Rejected)
 _WHY_NOT = {
     Phase.DELETING: "Azure is deleting them",
-    Phase.EVICTED: "Evenkeel would replace deallocated Spot VMs. Start them and import again, or delete them",
+    Phase.EVICTED: EVICTED,
 }
 _NEVER_RAN = "their creation has failed, and Evenkeel would replace them. Repair them and import again, or delete them"
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from tests.harness.migrating_fleet import AVAILABILITY_SET
 from tests.importing.existing_sets import NETWORK, SUBNET, parsed
 
 if TYPE_CHECKING:
@@ -41,6 +42,14 @@ def test_profile_and_list_of_vms(shell: Shell) -> None:
     assert "but not the names" in said(from_az(shell, saved("az-vmss-show")))
 
 
+def test_vms_of_other_sets_are_skipped(shell: Shell) -> None:
+    """The list of a whole group also has VMs of a scale set or an availability set that the files do not describe."""
+    vms = saved("az-vm-list")
+    vms[0] |= {"virtualMachineScaleSet": None, "availabilitySet": {"id": AVAILABILITY_SET}}
+    ran = from_az(shell, saved("az-vmss-show"), vms)
+    assert (parsed(ran.out)["metadata"]["name"], ran.err.count("skipped: ")) == ("web", 2)
+
+
 def test_single_vms(shell: Shell) -> None:
     """VMs get their interfaces and extensions from the other lists, also if all are in one file in UTF-16."""
     documents = [saved(one) for one in ("az-vmss-show-db", "az-vm-list-details", "az-nic-list")]
@@ -49,7 +58,7 @@ def test_single_vms(shell: Shell) -> None:
     assert (spec["adopt"], spec["tags"]) == (["db-1", "db-2"], {"team": "shop"})
     assert template["network"]["networkSecurityGroup"].endswith("/db")
     assert [one["type"] for one in template["extensions"]] == ["AzureMonitorLinuxAgent"]
-    (shell.folder / "all.json").write_text("\n".join(map(json.dumps, documents)), "utf-16")
+    (shell.folder / "all.json").write_text("\n\ufeff".join(map(json.dumps, documents)), "utf-16")
     assert parsed(shell.run("import", "--from-az", "all.json").out)["spec"] == spec
 
 

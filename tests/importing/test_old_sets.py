@@ -8,18 +8,21 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cli.commands.test_azure_commands import serving
+from tests.harness.fakes.json_server import json_server
 from tests.harness.migrating_fleet import AVAILABILITY_SET, COMPUTE, POOL, UNIFORM, Owner
-from tests.importing.existing_sets import parsed
+from tests.harness.thorough import one_in
+from tests.importing.existing_sets import SUBSCRIPTION, parsed
 from tests.importing.test_az_output import from_az, said, saved
 from tests.importing.test_takeover_story import run
 
 if TYPE_CHECKING:
     from tests.cli.command_line import Shell
+    from tests.harness.fakes.json_server import Asked
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("source", [UNIFORM, AVAILABILITY_SET])
+@pytest.mark.parametrize("source", one_in(2, [AVAILABILITY_SET, UNIFORM]))
 def test_imported_spec_migrates(shell: Shell, source: str) -> None:
     """The spec creates no VM before the printed tag is set, and then takes the place of the old VMs."""
     with serving() as arm:
@@ -31,12 +34,13 @@ def test_imported_spec_migrates(shell: Shell, source: str) -> None:
             vms = owner.send("GET", f"{COMPUTE}/virtualMachines")["value"]
             return sum("virtualMachineScaleSet" in one["properties"] for one in vms)
 
-        ran = run(shell, arm, "import", "--all", "web-rg", "--output-dir", "specs")
+        of_group = parsed(run(shell, arm, "import", "--all", "web-rg").out)["spec"]
+        ran = run(shell, arm, "import", "web-rg/legacy", "--output-dir", "specs")
         spec = parsed((shell.folder / "specs/legacy.yaml").read_text())["spec"]
         assert (spec["migrateFrom"], spec["replicas"], "adopt" in spec) == (source, 2, False)
         assert spec["template"]["network"]["loadBalancerBackendPools"] == [POOL]
-        for name in ("web-rg/legacy", source):
-            assert parsed(run(shell, arm, "import", name).out)["spec"] == spec
+        assert of_group == spec | {"suspend": True}
+        assert parsed(run(shell, arm, "import", source).out)["spec"] == spec
         run(shell, arm, "reconcile", "specs")
         assert new_vms() == 0
         [command] = [shlex.split(one) for one in ran.err.splitlines() if "az tag update" in one]
@@ -72,3 +76,23 @@ def test_availability_set_of_its_vms(shell: Shell) -> None:
     spec = parsed(ran.out)["spec"]
     assert (spec["migrateFrom"], spec["replicas"]) == (AVAILABILITY_SET, 2)
     assert "copies no data" in said(ran)
+    listed = {
+        "id": AVAILABILITY_SET,
+        "location": "westeurope",
+        "virtualMachines": [{"id": "/db-3"}],
+    }
+    assert 'The file lacks "db-3"' in said(from_az(shell, listed, vms, saved("az-nic-list")))
+
+
+def test_availability_sets_may_be_forbidden(shell: Shell) -> None:
+    """An identity that may not list availability sets still gets the answer about the scale sets."""
+
+    def answer(asked: Asked) -> tuple[int, object]:
+        if asked.path.endswith("/availabilitySets"):
+            return 403, {"error": {"code": "AuthorizationFailed", "message": "no"}}
+        return 200, {"value": []}
+
+    with json_server(answer) as url:
+        place = ("--subscription", SUBSCRIPTION, "--provider", "azure", "--arm-url", url)
+        words = said(shell.run("import", "--all", "web-rg", *place))
+    assert ("skipped: availability sets" in words, "has no scale set" in words) == (True, True)

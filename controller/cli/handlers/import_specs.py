@@ -29,6 +29,7 @@ from controller.importing.valid_spec import finish
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import ScaleSetRef
+from providers.errors import Forbidden
 
 if TYPE_CHECKING:
     from controller.cli.handlers.import_request import ImportRequest, Target
@@ -77,9 +78,11 @@ class _Import:
     sources: list[Inventory] = field(default_factory=list)
 
     def from_file(self) -> None:
-        for inventory in inventories_of_file(self.request, self.target):
+        found = inventories_of_file(self.request, self.target)
+        # Flexible scale sets get the first choice of names.
+        for inventory in sorted(found, key=lambda one: is_old(one.scale_set)):
             try:
-                self.specs.append(finish(self._draft(inventory)))
+                self.specs.append(self._finished(inventory))
                 self.sources.append(inventory)
             except UnsuitableError as error:
                 self._skip(error)
@@ -94,11 +97,10 @@ class _Import:
                     found = replace(
                         found, warnings=warnings, secrets=in_file.secrets, declared=in_file
                     )
-                draft = self._draft(found)
                 self.specs.append(
-                    await _checked_migration(draft, found, reader)
+                    await _checked_migration(self._finished(found), found, reader)
                     if is_old(found.scale_set)
-                    else await checked(draft, reader.provider, reader.clock)
+                    else await checked(self._draft(found), reader.provider, reader.clock)
                 )
                 self.sources += filter(None, [in_file])
             except UnsuitableError as error:
@@ -118,7 +120,7 @@ class _Import:
             return {(ref, target.kind or await _kind_by_name(ref, reader)): None}
         found = [
             *((one, SETS) for one in await reader.scale_sets(*place)),
-            *((one, AVAILABILITY_SETS) for one in await reader.availability_sets(*place)),
+            *((one, AVAILABILITY_SETS) for one in await self._availability_sets(reader, *place)),
         ]
         if not found:
             raise CannotImportError(
@@ -126,6 +128,25 @@ class _Import:
                 f"check its name, and that the subscription is {target.subscription}",
             )
         return dict.fromkeys(found)
+
+    async def _availability_sets(
+        self, reader: Reader, subscription: str, group: str
+    ) -> list[ScaleSetRef]:
+        """The role that manages fleets does not allow reading them."""
+        try:
+            return await reader.availability_sets(subscription, group)
+        except Forbidden:
+            self._skip(UnsuitableError("availability sets, which the identity may not list"))
+            return []
+
+    def _finished(self, inventory: Inventory) -> ImportedSpec:
+        """An old set, or one that only its VMs mention, does not keep the others from being imported."""
+        try:
+            return finish(self._draft(inventory))
+        except CannotImportError as error:
+            if is_old(inventory.scale_set) or not inventory.scale_set:
+                raise UnsuitableError(str(error), error.hint) from error
+            raise
 
     def _draft(self, inventory: Inventory) -> Draft:
         if not self.target.name and (fleet := managing_fleet(inventory)):
@@ -137,13 +158,18 @@ class _Import:
         while name in taken:
             count += 1
             name = f"{first[:31]}-{count}"
-        return describe(inventory, name)
+        draft = describe(inventory, name)
+        if is_old(inventory.scale_set) and not (self.target.name or inventory.file):
+            # Applying the specs of a whole group must only change tags.
+            draft.suspend("it would create a scale set. Decide whether to migrate the old one")
+        return draft
 
     def _skip(self, error: UnsuitableError) -> None:
         """One of several scale sets is skipped. If it was asked for by name, that is an error."""
         if self.target.name:
             raise error
-        self.printer.message(self.printer.err.wrap(visible(f"skipped: {error}"), "  ", first=""))
+        words = "; ".join(filter(None, (f"skipped: {error}", error.hint)))
+        self.printer.message(self.printer.err.wrap(visible(words), "  ", first=""))
 
 
 async def _kind_by_name(ref: ScaleSetRef, reader: Reader) -> str:
@@ -154,9 +180,10 @@ async def _kind_by_name(ref: ScaleSetRef, reader: Reader) -> str:
     return AVAILABILITY_SETS if is_old_set else SETS
 
 
-async def _checked_migration(draft: Draft, old: Inventory, reader: Reader) -> ImportedSpec:
-    """Finish a draft, unless a migration has begun or the name of its scale set is taken."""
-    imported = finish(draft)
+async def _checked_migration(
+    imported: ImportedSpec, old: Inventory, reader: Reader
+) -> ImportedSpec:
+    """Return a spec, unless its migration has begun or the name of its scale set is taken."""
     if await reader.exists(imported.fleet.ref.id):
         raise UnsuitableError(
             f"{old.ref.name} would migrate to the scale set {imported.fleet.ref.name}, which exists already",
@@ -197,7 +224,8 @@ def _report(
 
 def _wrapped(warning: str, printer: Printer) -> str:
     """Wrap a warning. A command at its end gets a line of its own, so that it can be copied."""
-    words, _, command = warning.rpartition(": `")
-    if not (words and command.startswith("az ") and command.endswith("`")):
+    words, _, command = warning.partition(": `az ")
+    # With a second beginning, one of them is text from the source.
+    if not command.endswith("`") or ": `az " in command:
         return printer.err.wrap(warning, "    ", first="  warning: ")
-    return f"{printer.err.wrap(f'{words}:', '    ', first='  warning: ')}\n      {command[:-1]}"
+    return f"{printer.err.wrap(f'{words}:', '    ', first='  warning: ')}\n      az {command[:-1]}"
