@@ -17,10 +17,17 @@ if TYPE_CHECKING:
     from controller.importing.inventory import Inventory, Resource
 
 _ATTACHMENT = "azurerm_virtual_machine_data_disk_attachment"
-_STEPS = """\
-# To hand these resources over to Terraform 1.5 or newer, with version 4 of the azurerm provider:
+_FIRST_STEP = """\
+# To hand these resources over to Terraform 1.5 or newer:
 #   1. Set `state: Absent` and `deletionPolicy: Retain` in each spec, so that Evenkeel changes nothing any more.
-#   2. terraform plan, which must only import
+"""
+_STEPS_WITHOUT_RESOURCES = """\
+#   2. Add a resource block for each. `evenkeel export --format terraform-config` writes this file with them.
+#   3. terraform plan, which must only import
+#   4. terraform apply
+"""
+_STEPS_WITH_RESOURCES = """\
+#   2. terraform plan, with a recent version 4 of the azurerm provider. It must only import.
 #   3. terraform apply
 # Azure returns neither passwords nor custom data nor protected settings. Add them, and what `ignore_changes` names,
 # before Terraform creates one of these resources again.
@@ -112,8 +119,8 @@ def arm_ids(resources: Sequence[Exported]) -> list[str]:
     return [one.id for one in resources if one.id and not one.kind.endswith(links)]
 
 
-def import_blocks(resources: Sequence[Exported]) -> str:
-    """Return a Terraform file with an ``import`` and a ``resource`` block for each resource."""
+def import_blocks(resources: Sequence[Exported], *, with_resources: bool = False) -> str:
+    """Return a Terraform file with an ``import`` block for each resource, and its ``resource`` block if wanted."""
     # A disk can be shared by VMs.
     distinct = {one.id.lower(): one for one in resources if one.kind}
     by_address: dict[str, Exported] = {}
@@ -126,11 +133,12 @@ def import_blocks(resources: Sequence[Exported]) -> str:
             address = f"{first}_{count}"
         by_address[address] = one
     references = {one.id.lower(): Code(f"{address}.id") for address, one in by_address.items()}
-    blocks = [_STEPS]
+    blocks = [_FIRST_STEP + (_STEPS_WITH_RESOURCES if with_resources else _STEPS_WITHOUT_RESOURCES)]
     for address, one in by_address.items():
-        head = f'resource "{one.kind}" "{address.partition(".")[2]}"'
         blocks.append(block("import", {"to": Code(address), "id": one.id}))
-        blocks.append(block(head, _linked(Block(one.arguments), references).body))
+        if with_resources:
+            head = f'resource "{one.kind}" "{address.partition(".")[2]}"'
+            blocks.append(block(head, _linked(Block(one.arguments), references).body))
     return "\n".join(blocks)
 
 

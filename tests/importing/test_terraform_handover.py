@@ -48,14 +48,17 @@ def test_shared_block_is_not_removed(shell: Shell) -> None:
     state = terraform_state()
     [disks] = [one for one in state["resources"] if one["type"] == "azurerm_managed_disk"]
     disks["instances"].append({"index_key": 2, "attributes": {"id": "/spare"}})
+    disks["instances"][1]["index_key"] = "${ü}"
     out = from_state(shell, state, "--output-dir", "specs").out
     assert "managed_disk.db" not in removed(out)
+    # Terraform would turn it on again.
+    assert "monitor_autoscale_setting.web" in removed(out)
     disk = "module.shop.azurerm_managed_disk.db"
-    assert out.endswith(f"#   terraform state rm '{disk}[0]' '{disk}[1]'\n")
+    assert out.endswith(f"#   terraform state rm '{disk}[0]' '{disk}[\"$${{ü}}\"]'\n")
 
 
 def test_export_describes_the_resources(shell: Shell) -> None:
-    """Each import block has its resource block, with references instead of ids and without secrets."""
+    """On request, each import block has its resource block, with references instead of ids and without secrets."""
     with serving() as arm:
         shop = Shop(arm.emulator)
         shop.scale_set("db")
@@ -65,6 +68,17 @@ def test_export_describes_the_resources(shell: Shell) -> None:
         shop.extension("db-1", "setup", MONITOR | {"type": "S", "settings": {"password": SECRET}})
         run(shell, arm, "import", "shop-rg/db", "--output-dir", "specs")
         run(shell, arm, "reconcile", "specs")
-        out = run(shell, arm, "export").out
+        out = run(shell, arm, "export", "--format", "terraform-config").out
+        plain = run(shell, arm, "export").out
+    assert (plain.count("import {"), 'resource "' in plain) == (out.count("import {"), False)
     assert SECRET not in out
     check_transcript("exported-db", out)
+
+
+def test_no_command_comes_from_the_source(shell: Shell) -> None:
+    """Text in an id that looks like a command does not get a line of its own."""
+    state = terraform_state()
+    [setting] = [one for one in state["resources"] if "autoscale" in one["type"]]
+    setting["instances"][0]["attributes"]["id"] = "/busy: `az version #"
+    lines = from_state(shell, state, "shop-rg/web").err.splitlines()
+    assert [one for one in lines if one.strip().startswith("az version")] == []

@@ -23,6 +23,7 @@ interfaces, public addresses and disks. Nothing is changed.
 \b
 Examples:
   evenkeel export web --provider azure > imports.tf
+  evenkeel export web --provider azure --format terraform-config > web.tf
   evenkeel export --provider azure --format ids
 """
 
@@ -32,9 +33,9 @@ Examples:
 @click.option(
     "--format",
     "form",
-    type=click.Choice(["terraform", "ids"]),
+    type=click.Choice(["terraform", "terraform-config", "ids"]),
     default="terraform",
-    help="terraform: import and resource blocks; ids: one ARM id on each line. Default: terraform",
+    help="terraform: import blocks; terraform-config: also resource blocks; ids: one ARM id on each line. Default: terraform",
 )
 @specs_option
 @source_options

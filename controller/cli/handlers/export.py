@@ -47,8 +47,10 @@ def export_fleets(
             visible(str(error)), hint="nothing was exported; name the other fleets"
         ) from error
     resources = [one for inventory in inventories for one in _managed(inventory, printer)]
-    lines = map(visible, arm_ids(resources))
-    write("\n".join(lines) if form == "ids" else import_blocks(resources).rstrip("\n"))
+    if form == "ids":
+        write("\n".join(map(visible, arm_ids(resources))))
+    else:
+        write(import_blocks(resources, with_resources=form == "terraform-config").rstrip("\n"))
     return Exit.DONE
 
 

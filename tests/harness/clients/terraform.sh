@@ -49,7 +49,7 @@ before=$(vm_ids)
 sed -i.old $'s/^spec:$/spec:\\\n  state: Absent\\\n  deletionPolicy: Retain/' specs/*.yaml
 step "Evenkeel lets go" "Converged" "$EVENKEEL" reconcile specs --until-converged
 rm removed.tf
-step "export" "import \{" into exported.tf "$EVENKEEL" export
+step "export" "import \{" into exported.tf "$EVENKEEL" export --format terraform-config
 step "the export is formatted" "^$" terraform fmt -check -diff exported.tf
 step "terraform's plan only imports" "to import, 0 to add, 0 to change, 0 to destroy" terraform plan
 step "terraform imports" "imported, 0 added, 0 changed, 0 destroyed" terraform apply -auto-approve
