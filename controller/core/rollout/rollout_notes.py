@@ -50,7 +50,7 @@ TAGS_LOST = (
     "rollouts and requests that were not complete are forgotten"
 )
 
-_OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
+OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 _ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
 """What the later VMs of every rollout wait for."""
 
@@ -352,7 +352,7 @@ def _waiting(
             return found
         return replace(found, waits=other.detail, until=other.until, stuck=is_stuck)
     first, waits = waiting[0]
-    is_stuck = (first.needs_person or waits.reason in _OUTAGES) and not _is_moving(context, draft)
+    is_stuck = (first.needs_person or waits.reason in OUTAGES) and not _is_moving(context, draft)
     subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
     return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
 

@@ -1,4 +1,4 @@
-"""Finds work that waits and will not continue by itself: for availability, for a promise of the spec, or for other work.
+"""Finds work that waits and will not continue by itself: for availability, an outage, a promise of the spec, or other work.
 
 No circle is searched for. If work is outstanding, nothing is in progress and no wait has an end, then there is one.
 """
@@ -20,7 +20,7 @@ from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
-from controller.core.rollout.rollout_notes import WAITING
+from controller.core.rollout.rollout_notes import OUTAGES, WAITING
 from controller.core.status.spec_match import is_moving, will_change
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 _FOR_PROMISES = frozenset({Prevented.PROMISE})
 _FOR_VMS = frozenset({Prevented.AVAILABILITY, Prevented.QUORUM})
 _FOR_WORK = frozenset({Prevented.BUDGET, Prevented.OTHER_ZONE, Prevented.ROLLOUT_STEP})
-_WITHIN_FLEET = _FOR_PROMISES | _FOR_VMS | _FOR_WORK
+_WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 """Waits that only a change of the fleet itself can end."""
 
 
@@ -57,6 +57,8 @@ def _with_cause(
     context: PlanningContext, plan: Plan, waits: Sequence[Blocked], missing: Sequence[Member]
 ) -> Blocked:
     """Return the wait that is nearest to the cause."""
+    if outage := next((wait for wait in waits if wait.reason in OUTAGES), None):
+        return replace(outage, detail=_with_name(outage))
     if late := _missing_successors(plan, missing):
         verb = "does" if len(late) == 1 else "do"
         words = f"a replacement cannot be completed: {some(late)} {verb} not serve"

@@ -335,7 +335,7 @@ def will_change(plan: Plan) -> bool:
     rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
     if is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
         return True
-    if not (rollouts or any(one.needs_person for one in plan.disruptions)):
+    if not (rollouts or any(map(_waits_for_person, plan.disruptions))):
         return True
     # A paused rollout completes the replacements that have begun. One that is stuck does not.
     is_stuck = any(one.stuck for one in rollouts)
@@ -349,6 +349,11 @@ def will_change(plan: Plan) -> bool:
         for one in plan.disruptions
         if one.stage is not Stage.PENDING or one.reason is not Reason.DRIFTED
     )
+
+
+def _waits_for_person(work: Disruption) -> bool:
+    is_off = work.waits is not None and work.waits.reason is Prevented.SWITCHED_OFF
+    return work.needs_person or (is_off and work.is_outstanding)
 
 
 def _needs_only_persons(observed: Observed, running: Running, plan: Plan) -> bool:

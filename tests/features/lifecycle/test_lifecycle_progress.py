@@ -320,3 +320,29 @@ def test_region_that_stays_full_stalls() -> None:
         assert web.stalled == "NoCapacity", web.transcript()
     web.scenario(capacity=())
     web.converge(90)
+
+
+@pytest.mark.parametrize(
+    ("down", "reason"), [((1, 4), "ZoneSuspect"), ((1, 2, 3, 4, 5), "Meltdown")]
+)
+def test_outage_that_lasts_stalls(down: tuple[int, ...], reason: str) -> None:
+    """Repairs that wait for the end of an outage stall the fleet after ten minutes, until the VMs recover."""
+    web = RunningFleet(replicas=6, repair=REPLACE)
+    web.skip(61)
+    for serial in down:
+        web.region.make_unhealthy(vm(serial), seconds=20 * 60)
+    web.run(8)
+    assert web.stalled is None
+    web.run(6)
+    assert web.stalled == reason, web.transcript()
+    web.converge(15)
+    assert web.stalled is None
+
+
+def test_operation_waits_for_a_stopped_vm() -> None:
+    """An operation that only waits for a stopped VM does not hide that this VM needs a person."""
+    web = RunningFleet(replicas=6)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.run(3)
+    assert web.stalled == "InstancesStopped", web.transcript()
