@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
 from controller.core.model import tag_values
-from controller.core.model.availability import Answer, serves
+from controller.core.model.availability import Answer, is_degraded_since_creation, serves
 from controller.core.model.reasons import Reason
 from controller.core.model.roles import read_list
 from controller.core.model.serials import number_of
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.guard.proposal import Proposal
-    from controller.core.model.observed import Observed
+    from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
 
 _KEPT = re.compile(r"(?:^| )([0-9]+)d?k")
@@ -116,8 +116,16 @@ def _disrupted(observed: Observed, plan: Plan) -> set[str]:
         for one in observed.members
         if one.name in names
         and serves(one.instance, observed.observed_at) is not Answer.NO
+        and not _never_took_work(observed, one)
         and notices.get(one.instance.unique_id or "") is not NoticeType.PREEMPT
     }
+
+
+def _never_took_work(observed: Observed, member: Member) -> bool:
+    """Whether the creation of a VM has failed, and the metric shows other VMs but not this one."""
+    shown = observed.jobs.members if observed.jobs else {}
+    is_missing = bool(shown) and member.name not in shown
+    return is_missing and is_degraded_since_creation(member.instance, observed.observed_at)
 
 
 def _removed(plan: Plan, reason: Reason) -> set[str]:

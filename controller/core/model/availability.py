@@ -210,6 +210,11 @@ def is_also_degraded(instance: Instance, now: datetime) -> bool:
     return not _FAILED.isdisjoint(states) and classify(instance, now) is Phase.UNHEALTHY
 
 
+def is_degraded_since_creation(instance: Instance, now: datetime) -> bool:
+    """Whether a VM may be running, but the failure that Azure shows for it is that of its creation."""
+    return classify(instance, now) is Phase.DEGRADED and _failed_at_creation(instance)
+
+
 def is_normal(instance: Instance) -> bool:
     """Whether Azure shows a VM as running at any time of a pass, and shows no failure. Most VMs do, so searches for others skip it."""
     return (

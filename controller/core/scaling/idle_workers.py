@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
-from controller.core.model.availability import Answer, is_off
+from controller.core.model.availability import Answer, is_degraded_since_creation, is_off
 from controller.core.model.metric_samples import MAX_AHEAD
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -108,16 +108,21 @@ def _is_broken(
     *,
     was_down: bool,
 ) -> bool:
-    """Whether the work on an unhealthy VM amounts to a repair, which does not wait for a value that may never come."""
-    if record.reason is Reason.SCALE_IN or context.health[member.name] is not Answer.NO:
+    """Whether the work on a broken VM amounts to a repair, which does not wait for a value that may never come."""
+    if record.reason is Reason.SCALE_IN:
         return False
+    series = context.observed.jobs
+    is_lost = series is not None and not series.problem and member.name not in series.members
+    is_lost_for_long = is_lost and _is_late(context, record, found)
+    if context.health[member.name] is not Answer.NO:
+        # A failed creation alone does not show that a VM has no job. A metric that has lost all VMs shows nothing.
+        is_alone = is_lost_for_long and series is not None and bool(series.members)
+        return is_alone and is_degraded_since_creation(member.instance, context.now)
     if record.reason is not Reason.ASKED:
         # A job can make the probe fail, so a VM that is known to have one is kept.
         return was_down and found.reason is Prevented.IDLE_UNKNOWN and found.until is None
     # If it has failed since it was closed, a hook may be the cause. So a metric that works must have lost it, too.
-    series = context.observed.jobs
-    is_lost = series is not None and not series.problem and member.name not in series.members
-    return was_down or (is_lost and _is_late(context, record, found))
+    return was_down or is_lost_for_long
 
 
 def _current(context: PlanningContext, member: Member) -> MemberValue | None:

@@ -16,8 +16,9 @@ from controller.core.model.steps import Delete, Operate, Victim
 from controller.core.plan import plan
 from controller.spec.values import Action
 from providers.base import PowerOperation, ProvisioningState
+from providers.simulated.world.scenario import BadTemplate, TemplateOutcome
 from tests.harness.builders import NOW
-from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.running_fleet import NEW, OLD, quick, vm
 from tests.harness.thorough import one_in
 from tests.harness.worker_fleet import WorkerFleet
 
@@ -222,3 +223,25 @@ def test_creation_that_never_ends() -> None:
     planned = plan(web.fleet, seen, memory, seen.observed_at)
     assert [one.instance for step in planned.deletes for one in step.victims] == [vm(1)]
     assert not guard.check(web.fleet, seen, planned, seen.observed_at)
+
+
+@pytest.mark.parametrize("metric", ["lacks it", "shows a job", "lacks all"])
+def test_worker_that_never_booted(metric: str) -> None:
+    """A corrected template replaces a VM whose creation has failed, if a metric that works lacks it."""
+    drain = {"hooks": ["runner"], "timeoutMinutes": 2}
+    web = WorkerFleet(update=quick() | {"onFailure": "Pause"}, drain=drain, replicas=1)
+    fails = BadTemplate(image=NEW, outcome=TemplateOutcome.PROVISIONING_FAILS)
+    web.scenario(bad_templates=(fails,))
+    web.jobs = {vm(serial): None for serial in (2, 3)}
+    web.given_up = set(web.jobs)
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled, minutes=90)
+    broken = web.jobs.keys() & web.vms.keys()
+    if metric == "shows a job":
+        web.jobs = dict.fromkeys(broken, 1)
+    elif metric == "lacks all":
+        web.jobs = {vm(serial): None for serial in range(1, 9)}
+    web.edit(image=OLD)
+    web.run(25)
+    assert broken
+    assert broken.isdisjoint(web.vms) is (metric == "lacks it"), web.transcript()
