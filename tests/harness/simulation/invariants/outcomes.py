@@ -221,6 +221,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
             *("InstancesStopped", "InstancesFailed", "InstancesUnhealthy", "InstancesDrained"),
             *("AvailabilityUnknown", "NotAdmitted", "IdleUnknown", "DrainStuck", "Held"),
             *("ReplacementStuck", "RepairFailed", "Meltdown", "ZoneSuspect", "SwitchedOff"),
+            "NotServing",
         ),
         lambda it: it.lacks_vms,
     ),
