@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import partial
@@ -35,7 +34,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_DELAY_SECONDS = 5.0
-"""How long a deletion waits for the copy of its record."""
+"""How long a deletion waits for the copy of its record. If that is not enough, the others of its pass do not wait."""
 
 _RECENT = timedelta(days=1)
 """Files of the trail that were closed earlier are not searched: their records about a deletion were copied then."""
@@ -148,11 +147,14 @@ def _lasting(known: KnownFleet) -> KnownFleet:
 @dataclass(eq=False)
 class _BeforeDeletions(Middleware):
     share: Callable[[Iterable[str]], Awaitable[None]]
+    is_too_slow: bool = False
 
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         is_single = change.call is Call.OPERATE and isinstance(change.request, SingleDelete)
-        if change.call is Call.DELETE or is_single:
-            with suppress(TimeoutError):
+        if (change.call is Call.DELETE or is_single) and not self.is_too_slow:
+            try:
                 async with asyncio.timeout(MAX_DELAY_SECONDS):
                     await self.share(change.names)
+            except TimeoutError:
+                self.is_too_slow = True
         return await call_next()

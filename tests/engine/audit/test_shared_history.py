@@ -12,8 +12,10 @@ import pytest
 from controller.cli.options.definitions import DEFAULT_STATE
 from controller.core.audit.records import Entry
 from controller.core.audit.shared_records import MAX_VMS, RETENTION, retained
+from controller.engine.audit.history_sharing import MAX_DELAY_SECONDS
 from controller.engine.audit.history_store import HistoryStore
 from controller.engine.audit.trail_search import search_trail
+from controller.engine.observe.document_files import DocumentFiles
 from controller.engine.setup.leases import STORAGE_KEY, LeaseSettings, documents_beside_leases
 from controller.formats.text import time_text
 from providers.middleware import Call
@@ -151,6 +153,36 @@ def test_damaged_history(tmp_path: Path) -> None:
         assert await deletions(await ready(cluster, "ben")) == [("Deleted", "Evenkeel", "ScaleIn")]
 
     run_cluster(tmp_path, story, web=3)
+
+
+@pytest.mark.slow
+def test_hanging_history_delays_a_pass_once(tmp_path: Path) -> None:
+    """VMs that are deleted one by one do not each wait for a store that hangs."""
+    sent: list[float] = []
+
+    async def story(cluster: Cluster) -> None:
+        class Hanging(DocumentFiles):
+            async def write_document(self, name: str, content: bytes) -> None:
+                if name.endswith(".deletions.json"):
+                    await cluster.host.sleep(2 * MAX_DELAY_SECONDS)
+                await super().write_document(name, content)
+
+        class Timed(RecordingProvider):
+            async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+                if change.call is Call.OPERATE:
+                    sent.append(cluster.host.elapsed)
+                return await super().on_change(change, call_next)
+
+        cluster.documents = Hanging(tmp_path / "blobs")
+        await ready(cluster, "ann", around=Timed)
+        spec = tmp_path / "specs" / "web.yaml"
+        spec.write_text(spec.read_text().replace("replicas: 5", "replicas: 3\n  deletion: Single"))
+        cluster.rescan()
+        await cluster.host.sleep(A_WHILE)
+
+    run_cluster(tmp_path, story, web=5)
+    first, second = sent
+    assert second - first < MAX_DELAY_SECONDS
 
 
 @pytest.mark.slow
