@@ -65,7 +65,14 @@ def api_routes(
     fleets = Topic(
         "fleets", Items, lambda: partial(fleet_text, is_behind=store.is_behind()), fleet_work
     )
-    instances = Topic("instances", Items, lambda: _instance_texts, _instance_work, _desired_vms)
+    instances = Topic(
+        "instances",
+        Items,
+        lambda: _instance_texts,
+        _instance_work,
+        _desired_vms,
+        needs_observation=True,
+    )
     events = Topic("events", list[EventRow], lambda: event_reader(store.view()))
     lists = _Lists(store, clock, replicas)
 
@@ -137,11 +144,13 @@ class _Lists:
 
 
 def _missing(gathering: Gathering) -> _Object:
-    found = list(gathering.missing.values())
-    if not found:
-        return {}
-    error = "; ".join(missing_sentences((one.label, one.why) for one in found))
-    return {"error": error, "missing": [one.document() for one in found]}
+    missing = gathering.missing.values()
+    entries: _Object = {
+        "error": "; ".join(missing_sentences((one.label, one.why) for one in missing)),
+        "missing": [one.document() for one in missing],
+        "outdated": [one.document() for one in gathering.outdated.values()],
+    }
+    return {key: value for key, value in entries.items() if value}
 
 
 def fleet_work(state: FleetState) -> int:

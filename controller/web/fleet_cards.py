@@ -110,8 +110,9 @@ class FleetCard:
 
     @property
     def stale(self) -> bool:
-        """Whether the picture is older than the last pass."""
-        return self.last_plan_report is not None and self.last_plan_report is not self.report
+        """Whether the picture is older than the last pass, which has failed or was skipped."""
+        is_last = self.last_plan_report is self.report and self.state.has_lease
+        return self.last_plan_report is not None and not is_last
 
 
 @dataclass(frozen=True, slots=True)

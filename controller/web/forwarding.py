@@ -1,17 +1,20 @@
 """Passes each request about one fleet on to the daemon that has its lease.
 
 That is every route with ``{fleet}`` in its path. Its handler runs at the holder, and sees the request as the client has sent
-it, so the holder checks the token or the user of an action.
+it, so the holder checks the token or the user of an action. It takes the client of an action for a proxy only with a voucher.
 """
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from aiohttp import web
 
+from controller.formats.redact import redact_text
+from controller.formats.views.missing_fleets import WARNING, outdated_sentences
 from controller.web.api import json_response
 from controller.web.replicas import (
     ANSWERED,
@@ -25,12 +28,14 @@ from controller.web.replicas import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
+    from contextlib import AbstractAsyncContextManager
 
     from aiohttp.typedefs import Handler, Middleware
 
     from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.web.identity import Access
     from controller.web.replicas import Replicas
+    from controller.web.vouchers import Vouchers
     from providers.leases import Holder
 
 ACTION_SECONDS = 30.0
@@ -39,13 +44,16 @@ ACTION_SECONDS = 30.0
 MAX_BODY_BYTES = 1024 * 1024
 
 _FLEET, _HOST, _CLIENT = "Evenkeel-Fleet", "Evenkeel-Host", "Evenkeel-Client"
+_VOUCHER = "Evenkeel-Voucher"
+_NO_PROXY = " through another daemon"
+"""Added to the address of a client, so that it is not that of a trusted proxy."""
 _READS = frozenset({"GET", "HEAD"})
 _NOT_PASSED = frozenset(
     name.lower()
     for name in (
         *("Connection", "Keep-Alive", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "Expect"),
         *("Host", "Content-Length", "Cookie", "Proxy-Authorization"),
-        *(SECRET, ANSWERED, _FLEET, _HOST, _CLIENT),
+        *(SECRET, ANSWERED, _FLEET, _HOST, _CLIENT, _VOUCHER),
     )
 )
 """Headers of one connection, the credentials of a proxy, and those that only daemons may send."""
@@ -59,6 +67,7 @@ class Forwarding:
     store: StateStore
     error_page: Callable[[web.Request, str], web.Response]
     access: Access | None = None
+    vouchers: Vouchers | None = None
 
     def middleware(self) -> Middleware:
         """Return what the server puts in front of all handlers."""
@@ -84,7 +93,7 @@ class Forwarding:
         try:
             if state and (holder := self.replicas.holder(state)):
                 return await self._pass_on(request, state, holder)
-            return await handler(request)
+            return await self._answer(request, state, handler)
         except NoAnswerError as error:
             return self._no_answer(request, state.key if state else "", error)
 
@@ -92,13 +101,45 @@ class Forwarding:
         if "fleet" not in request.match_info:
             return await handler(request)
         key, state = request.headers.get(_FLEET, ""), self._fleet(request)
-        host, client = request.headers.get(_HOST, ""), request.headers.get(_CLIENT, "")
+        host = request.headers.get(_HOST, "")
         headers = [*_passed(request.headers), ("Host", host)]
         try:
             self.replicas.check_is_here(state if state and state.key == key else None)
-            return await handler(request.clone(headers=headers, host=host, remote=client))
+            as_sent = request.clone(headers=headers, host=host, remote=await self._client(request))
+            return await self._answer(as_sent, state, handler)
         except NoAnswerError as error:
             return self._no_answer(request, key, error)
+
+    async def _client(self, request: web.Request) -> str:
+        """Return the address of the client for which another daemon asks."""
+        client, voucher = request.headers.get(_CLIENT, ""), request.headers.get(_VOUCHER, "")
+        if not self._needs_voucher(request, client):
+            return client
+        is_proven = self.vouchers is not None and await self.vouchers.is_valid(voucher)
+        return client if is_proven else client + _NO_PROXY
+
+    def _needs_voucher(self, request: web.Request, client: str) -> bool:
+        """Whether a request is an action for a user whom a trusted proxy names."""
+        access = self.access
+        if access is None or request.method in _READS:
+            return False
+        return access.header in request.headers and access.is_proxy(client)
+
+    def _voucher(self, request: web.Request, client: str) -> AbstractAsyncContextManager[str]:
+        if self.vouchers is not None and self._needs_voucher(request, client):
+            return self.vouchers.issued()
+        return nullcontext("")
+
+    async def _answer(
+        self, request: web.Request, state: FleetState | None, handler: Handler
+    ) -> web.StreamResponse:
+        """Answer here, with a warning if this process does not observe the fleet now."""
+        why = self.replicas.why_outdated(state) if state else ""
+        response = await handler(request)
+        if state and why:
+            [sentence] = outdated_sentences([(state.label, why)])
+            response.headers[WARNING] = quote(redact_text(sentence), safe=" :/", errors="replace")
+        return response
 
     def _fleet(self, request: web.Request) -> FleetState | None:
         name = request.match_info.get("fleet")
@@ -109,16 +150,18 @@ class Forwarding:
     ) -> web.Response:
         # The holder takes a user from a header only if both daemons trust the client as a proxy.
         is_proxy = self.access is not None and self.access.is_proxy(request.remote)
-        client = f"{request.remote}{'' if is_proxy else ' through another daemon'}"
+        client = f"{request.remote}{'' if is_proxy else _NO_PROXY}"
         own = {_FLEET: state.key, _HOST: request.headers.get("Host", ""), _CLIENT: client}
-        question = Question(
-            request.method,
-            _target(request, state),
-            await _read_body(request),
-            [*_passed(request.headers), *own.items()],
-            READ_SECONDS if request.method in _READS else ACTION_SECONDS,
-        )
-        answer = await ask(holder, question)
+        body = await _read_body(request)
+        async with self._voucher(request, client) as voucher:
+            question = Question(
+                request.method,
+                _target(request, state),
+                body,
+                [*_passed(request.headers), *own.items(), (_VOUCHER, voucher)],
+                READ_SECONDS if request.method in _READS else ACTION_SECONDS,
+            )
+            answer = await ask(holder, question)
         return web.Response(status=answer.status, body=answer.body, headers=_passed(answer.headers))
 
     def _no_answer(self, request: web.Request, key: str, error: NoAnswerError) -> web.Response:

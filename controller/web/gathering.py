@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 import msgspec
 from aiohttp import web
 
+from controller.formats.views.missing_fleets import missing_sentences, outdated_sentences
 from controller.web.replicas import MissingFleet, NoAnswerError, Question, ask
 from controller.web.slices import in_slices
 
@@ -38,7 +39,8 @@ class Topic(Generic[T]):
     """Something that only the holder of a fleet knows. Daemons of two versions exchange it, so ``kind`` stays compatible.
 
     ``reader`` is called once for each request, and returns the function that gets it for one fleet. ``work_of`` estimates
-    the work of that as for ``in_slices``, and ``size_of`` the number of items, by the spec.
+    the work of that as for ``in_slices``, and ``size_of`` the number of items, by the spec. ``needs_observation``: without
+    one, its value would say that the fleet has no VMs.
     """
 
     name: str
@@ -46,25 +48,38 @@ class Topic(Generic[T]):
     reader: Callable[[], Callable[[FleetState], T]]
     work_of: Callable[[FleetState], int] = _one
     size_of: Callable[[FleetState], int] = _one
+    needs_observation: bool = False
 
     def route(self, replicas: Replicas, store: StateStore) -> web.RouteDef:
-        """Return the route at which other daemons ask for it, with the keys of fleets."""
+        """Return the route at which other daemons ask for it, with the keys of fleets.
+
+        It answers with the values and with reasons. A fleet with both is outdated, and one with only a reason is missing.
+        """
 
         async def answer(request: web.Request) -> web.Response:
             if not replicas.is_from_replica(request):
                 raise web.HTTPForbidden(text="only daemons with the same leases can ask here\n")
             found: dict[str, T] = {}
-            missing: dict[str, str] = {}
+            reasons: dict[str, str] = {}
             keys, read = msgspec.msgpack.decode(await request.read(), type=list[str]), self.reader()
             async for key in in_slices(keys, lambda key: self._work(store.fleet(key))):
                 try:
-                    found[key] = read(replicas.check_is_here(store.fleet(key)))
+                    state = replicas.check_is_here(store.fleet(key))
+                    reasons[key] = self.why_outdated(replicas, state)
+                    found[key] = read(state)
                 except NoAnswerError as error:
-                    missing[key] = str(error)
-            body = msgspec.msgpack.encode((found, missing))
+                    reasons[key] = str(error)
+            body = msgspec.msgpack.encode((found, reasons))
             return web.Response(body=body, content_type="application/vnd.msgpack")
 
         return web.post(_PATH + self.name, answer)
+
+    def why_outdated(self, replicas: Replicas, state: FleetState) -> str:
+        """As that of ``replicas``. Raises ``NoAnswerError`` if this process has no value at all."""
+        why = replicas.why_outdated(state)
+        if why and self.needs_observation and state.last_plan_report is None:
+            raise NoAnswerError(why)
+        return why
 
     def _work(self, state: FleetState | None) -> int:
         return self.work_of(state) if state else 1
@@ -78,13 +93,24 @@ def topic_routes(
 
 
 class Gathering:
-    """The collecting for one answer. ``missing`` has the fleets so far for which no daemon has answered, by key."""
+    """The collecting for one answer.
+
+    ``missing`` has the fleets so far for which no daemon has answered, by key. For the ``outdated`` ones, a daemon
+    has answered that does not observe them now.
+    """
 
     def __init__(self, replicas: Replicas, store: StateStore) -> None:
         self._replicas = replicas
         self._store = store
         self._silent: dict[str, str] = {}
         self.missing: dict[str, MissingFleet] = {}
+        self.outdated: dict[str, MissingFleet] = {}
+
+    def sentences(self) -> list[str]:
+        """Name the missing and the outdated fleets."""
+        missing = {one.label: one.why for one in self.missing.values()}
+        outdated = {one.label: one.why for one in self.outdated.values()}
+        return [*missing_sentences(missing.items()), *outdated_sentences(outdated.items())]
 
     async def each(
         self, topic: Topic[T], keys: Iterable[str]
@@ -92,20 +118,24 @@ class Gathering:
         """Yield the topic for each fleet, in the order of the keys. For a missing fleet, it has what the spec says."""
         read = topic.reader()
         for batch in _batches(filter(None, map(self._store.fleet, keys)), topic.size_of):
-            found, missing = await self._ask_holders(topic, batch)
+            own, found, reasons = await self._ask_holders(topic, batch)
             async for state in in_slices(batch, topic.work_of):
-                if why := missing.get(state.key):
-                    self.missing[state.key] = MissingFleet(state.label, state.key, why)
+                key, why = state.key, reasons.get(state.key, "")
+                if key not in own and key not in found:
+                    self.missing[key] = MissingFleet(state.label, key, why)
                     yield state, read(_unobserved(state, why))
-                else:
-                    yield state, found[state.key] if state.key in found else read(state)
+                    continue
+                if why:
+                    self.outdated[key] = MissingFleet(state.label, key, why)
+                yield state, read(state) if key in own else found[key]
 
     async def _ask_holders(
         self, topic: Topic[T], states: Iterable[FleetState]
-    ) -> tuple[dict[str, T], dict[str, str]]:
-        """Return what other daemons know, and why fleets are missing. The fleets of this process are in neither."""
+    ) -> tuple[set[str], dict[str, T], dict[str, str]]:
+        """Return the fleets for which this process answers, what other daemons know, and why fleets are missing or outdated."""
+        own: set[str] = set()
         found: dict[str, T] = {}
-        missing: dict[str, str] = {}
+        reasons: dict[str, str] = {}
         holders: dict[str, Holder] = {}
         held: defaultdict[str, list[str]] = defaultdict(list)
         for state in states:
@@ -113,13 +143,16 @@ class Gathering:
                 if holder := self._replicas.holder(state):
                     holders[holder.id] = holder
                     held[holder.id].append(state.key)
+                else:
+                    reasons[state.key] = topic.why_outdated(self._replicas, state)
+                    own.add(state.key)
             except NoAnswerError as error:
-                missing[state.key] = str(error)
+                reasons[state.key] = str(error)
         asked = (self._ask(topic, holders[process], keys) for process, keys in held.items())
-        for answered, refused in await asyncio.gather(*asked):
-            found |= answered
-            missing |= refused
-        return found, missing
+        for values, why in await asyncio.gather(*asked):
+            found |= values
+            reasons |= why
+        return own, found, reasons
 
     async def _ask(
         self, topic: Topic[T], holder: Holder, keys: list[str]
@@ -142,11 +175,11 @@ async def _read_topic(
         raise NoAnswerError(f"{problem} has answered with HTTP status {answer.status}")
     try:
         kind = tuple[dict[str, topic.kind], dict[str, str]]  # type: ignore[name-defined]  # made at run time
-        found, missing = msgspec.msgpack.decode(answer.body, type=kind)
+        found, reasons = msgspec.msgpack.decode(answer.body, type=kind)
     except msgspec.DecodeError as error:
         raise NoAnswerError(f"{problem} its answer cannot be read: {error}") from error
-    left_out = f"{problem} its answer is incomplete"
-    return found, {key: missing.get(key, left_out) for key in keys if key not in found}
+    left_out = (key for key in keys if key not in found)
+    return found, dict.fromkeys(left_out, f"{problem} its answer is incomplete") | reasons
 
 
 def _batches(

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.engine.system.clock import MonotonicClock
-    from controller.web.replicas import MissingFleet, Replicas
+    from controller.web.replicas import Replicas
 
 _CARD_WORK = 15
 
@@ -47,11 +47,14 @@ class RenderedCard:
 
 @dataclass(frozen=True, slots=True)
 class Elsewhere:
-    """The fleets for which this process does not answer, by key. Only those that a page shows have a card."""
+    """The fleets for which this process does not answer, by key. Only those that a page shows have a card.
+
+    ``gaps`` are the sentences about missing and outdated fleets.
+    """
 
     summaries: Mapping[str, FleetSummary] = field(default_factory=dict)
     cards: Mapping[str, RenderedCard] = field(default_factory=dict)
-    missing: Sequence[MissingFleet] = ()
+    gaps: Sequence[str] = ()
 
 
 NOWHERE = Elsewhere()
@@ -91,8 +94,8 @@ class OtherReplicas:
             without_card = found.summaries.keys() - found.cards.keys()
             keys = [key for key in shown(found) if key in without_card]
             cards = {one.key: card async for one, card in self._gathering.each(self._cards, keys)}
-            missing = tuple(self._gathering.missing.values())
-            self._found = replace(found, cards={**found.cards, **cards}, missing=missing)
+            gaps = self._gathering.sentences()
+            self._found = replace(found, cards={**found.cards, **cards}, gaps=gaps)
             if is_old:
                 self._valid_until = self._clock.elapsed + MIN_INTERVAL_SECONDS
             return self._found

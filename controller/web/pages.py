@@ -27,7 +27,6 @@ from controller.formats.views.instance_facts import (
     instances_of,
     replacement_words,
 )
-from controller.formats.views.missing_fleets import missing_sentences
 from controller.formats.views.phrases import UNMANAGED, place_of
 from controller.formats.views.plan_rows import (
     PlanView,
@@ -178,7 +177,7 @@ class Pages:
             events=_newest(events, MAX_EVENTS_ON_INDEX),
             all_events=len(events),
             change=waves_page.summary(view, now, elsewhere),
-            missing=_missing(elsewhere),
+            missing=elsewhere.gaps,
         )
 
     def card(self, state: FleetState, now: datetime) -> RenderedCard:
@@ -190,9 +189,7 @@ class Pages:
     def rollouts(self, view: StateSnapshot, now: datetime, elsewhere: Elsewhere = NOWHERE) -> str:
         """Return the page of the changes that are on their way through the fleets."""
         values = waves_page.page_values(view, now, elsewhere, self._waves)
-        return self._render(
-            "waves.html", view, now, root="./", missing=_missing(elsewhere), **values
-        )
+        return self._render("waves.html", view, now, root="./", missing=elsewhere.gaps, **values)
 
     def fleet(self, view: StateSnapshot, now: datetime, name: str, query: str = "") -> str:
         """Return the page of a fleet; ``query`` filters its VMs. Raises ``NoSuchPageError``."""
@@ -384,10 +381,6 @@ def _is_shown(condition: Condition, card: FleetCard) -> bool:
     freeze = card.state.accepted_spec.freeze
     frozen = freeze is not None and condition.reason == str(freeze.reason)
     return frozen or condition.message in card.health.message
-
-
-def _missing(elsewhere: Elsewhere) -> list[str]:
-    return missing_sentences((one.label, one.why) for one in elsewhere.missing)
 
 
 def _instance_matches(one: InstanceFacts, query: str) -> bool:

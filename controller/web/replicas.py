@@ -49,14 +49,14 @@ class NoAnswerError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class MissingFleet:
-    """A fleet of which an answer knows only the spec."""
+    """A fleet of which an answer knows only the spec, or an outdated observation."""
 
     label: str
     key: str
     why: str
 
     def document(self) -> dict[str, str]:
-        """Return its entry under the key ``missing`` of an answer."""
+        """Return its entry under the key ``missing`` or ``outdated`` of an answer."""
         return {"fleet": self.label, "scaleSet": self.key, "why": self.why}
 
 
@@ -92,34 +92,38 @@ class Replicas:
         return self._lease is not None
 
     def holder(self, state: FleetState) -> Holder | None:
-        """Return the daemon that answers for a fleet; None for this one. Raises ``NoAnswerError``."""
+        """Return the daemon that answers for a fleet; None for this one. Raises ``NoAnswerError``.
+
+        Without the lease, this one answers only if it knows of no other process that has had the fleet since its last pass.
+        """
+        lease, key = self._lease, state.key
+        if lease is None or _is_current(state, lease):
+            return None
+        has_lease = lease.tenure(key) > 0
+        if not has_lease and (other := lease.other_holder(key)):
+            if problem := _address_problem(other, lease.leases.holder):
+                raise NoAnswerError(f"{other.words} holds the lease, but {problem}")
+            return other
+        is_held_by_version_one = not has_lease and lease.holder_of(key) is not None
+        has_moved = is_held_by_version_one or lease.claims.was_claimed_since(key, state.tenure)
+        if has_moved and (why := self.why_outdated(state)):
+            raise NoAnswerError(why)
+        return None
+
+    def why_outdated(self, state: FleetState) -> str:
+        """Return why this process has no current observation of a fleet; empty if its lease gives no reason."""
         lease = self._lease
-        if lease is None:
-            return None
-        if tenure := lease.tenure(state.key):
-            if tenure != state.tenure:
-                words = lease.leases.holder.words
-                raise NoAnswerError(f"{words} has got the lease, but has made no pass yet")
-            return None
-        other = lease.other_holder(state.key)
-        if other is None and state.accepted_spec.fleet is None:
-            # Without a valid spec, its errors are all that can be known, and each daemon knows them.
-            return None
-        if other is None:
-            raise NoAnswerError(lease.pass_refusal(state.key) or "no process holds the lease")
-        if problem := _address_problem(other, lease.leases.holder):
-            raise NoAnswerError(f"{other.words} holds the lease, but {problem}")
-        return other
+        # Without a valid spec, its errors are all that can be known, and each daemon knows them.
+        if lease is None or _is_current(state, lease) or state.accepted_spec.fleet is None:
+            return ""
+        if lease.tenure(state.key):
+            return f"{lease.leases.holder.words} has got the lease, but has made no pass yet"
+        return lease.problem or lease.pass_refusal(state.key) or "no process holds the lease"
 
     def keys_elsewhere(self, states: Iterable[FleetState]) -> list[str]:
-        """Return the keys of the fleets for which this process does not answer."""
-        return [one.key for one in states if not self._is_here(one)]
-
-    def _is_here(self, state: FleetState) -> bool:
-        try:
-            return self.holder(state) is None
-        except NoAnswerError:
-            return False
+        """Return the keys of the fleets that this process has not observed under a lease that it still has."""
+        lease = self._lease
+        return [one.key for one in states if lease and not _is_current(one, lease)]
 
     def check_is_here(self, state: FleetState | None) -> FleetState:
         """Return a fleet for which another daemon asks. Raises ``NoAnswerError``: no request is passed on twice."""
@@ -135,6 +139,10 @@ class Replicas:
 
 
 ALONE = Replicas()
+
+
+def _is_current(state: FleetState, lease: DaemonShardLease) -> bool:
+    return 0 < state.tenure == lease.tenure(state.key)
 
 
 def _address_problem(other: Holder, own: Holder) -> str:

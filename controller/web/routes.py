@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from controller.web.descriptions import DescriptionSource
     from controller.web.metrics import Metrics
     from controller.web.replicas import Replicas
+    from controller.web.vouchers import Vouchers
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,7 @@ class ServerContext:
     offers: Offers | None = None
     actions: ActionSetup | None = None
     replicas: Replicas = ALONE
+    vouchers: Vouchers | None = None
     waves: Policy | None = None
 
 
@@ -67,7 +69,10 @@ def pages_of(context: ServerContext) -> StatusPages:
 def middlewares_of(context: ServerContext, pages: StatusPages) -> tuple[Middleware, ...]:
     """Return what requests pass before their handler."""
     access = context.actions.access if context.actions else None
-    return (Forwarding(context.replicas, context.store, pages.no_answer, access).middleware(),)
+    forwarding = Forwarding(
+        context.replicas, context.store, pages.no_answer, access, context.vouchers
+    )
+    return (forwarding.middleware(),)
 
 
 def routes_of(

@@ -40,7 +40,7 @@ KEEPALIVE_SECONDS = 15.0
 """Interval between comments on an idle stream, which keep proxies from closing it."""
 
 POLL_SECONDS = 2.0
-"""With several daemons, pages are loaded again this often: a stream does not know the changes at the others."""
+"""While other daemons have fleets, pages are loaded again this often: a stream does not know the changes there."""
 
 _TYPES = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 _MAX_QUERY_LENGTH = 200
@@ -82,7 +82,7 @@ class StatusPages:
         self._monotonic_clock = monotonic_clock
         self._clock = clock
         self._pages = Pages(pace, offers, waves)
-        self._is_polled = replicas.are_shared
+        self._replicas = replicas
         self._others = OtherReplicas(
             replicas, store, monotonic_clock, lambda state: self._pages.card(state, clock.now)
         )
@@ -198,12 +198,12 @@ class StatusPages:
         # The page may be older than its stream, so the current version is sent first.
         version = self._shared.view.version
         await stream.write(f"event: changed\ndata: {version}\n\n".encode())
-        seconds, when_idle = (
-            (POLL_SECONDS, b"event: changed\ndata: elsewhere\n\n")
-            if self._is_polled
-            else (KEEPALIVE_SECONDS, b": keepalive\n\n")
-        )
         while not self._shared.stopping:
+            seconds, when_idle = (
+                (POLL_SECONDS, b"event: changed\ndata: elsewhere\n\n")
+                if self._replicas.keys_elsewhere(self._shared.view.fleets)
+                else (KEEPALIVE_SECONDS, b": keepalive\n\n")
+            )
             try:
                 view = await asyncio.wait_for(self._shared.changed(version), seconds)
             except TimeoutError:

@@ -25,6 +25,7 @@ from controller.web.metrics import Metrics, MetricsSnapshot
 from controller.web.replicas import Replicas
 from controller.web.routes import ServerContext, middlewares_of, pages_of, routes_of
 from controller.web.server import ServerSettings, StatusServer
+from controller.web.vouchers import Vouchers
 from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
 from providers.simulated.world.clock import VirtualClock
 from tests.engine.daemon.service_setup import FakeHost, ReadingClock, service_setup
@@ -109,10 +110,11 @@ class Cluster:
         specs: str = "specs",
         *,
         is_old: bool = False,
+        is_cut: bool = False,
         **more: Any,
     ) -> Replica:
         """Start a daemon. One that ``is_old`` publishes neither an address nor its history, like version 0.2."""
-        one, holder = Replica(name), replace(a_holder(name), pid=len(self.replicas))
+        one, holder = Replica(name, is_cut=is_cut), replace(a_holder(name), pid=len(self.replicas))
         store = SimulatedLeases(self._leases, lambda _: LeaseFault(refused=one.is_cut))
         one.lease = DaemonShardLease(HeldLeases(store, holder, self.host, LeaseTimes()))
         history = None if is_old else HistoryStore(self.documents)
@@ -122,7 +124,8 @@ class Cluster:
                 self.directory / name, self.provider, 1.0, lease=one.lease, actor=name, **more
             )
         )
-        one.server = await _serve(one, access or Access(token_file(self.directory)), routes)
+        access = access or Access(token_file(self.directory))
+        one.server = await _serve(one, access, routes, Vouchers(self.documents))
         if not is_old:
             one.lease.advertise(one.server.url, f"secret of {name}")
         source = open_source(str(self.directory / specs), ReadingClock(), kind="plain")
@@ -143,7 +146,9 @@ class Cluster:
             one.setup.service.rescan()
 
 
-async def _serve(one: Replica, access: Access, routes: Sequence[web.RouteDef]) -> StatusServer:
+async def _serve(
+    one: Replica, access: Access, routes: Sequence[web.RouteDef], vouchers: Vouchers
+) -> StatusServer:
     service, clock = one.setup.service, one.setup.host
     context = ServerContext(
         service.store,
@@ -154,6 +159,7 @@ async def _serve(one: Replica, access: Access, routes: Sequence[web.RouteDef]) -
         offers=Offers(enabled=True),
         actions=ActionSetup(DaemonActions(service), access, service.log_action),
         replicas=Replicas(one.lease),
+        vouchers=vouchers,
     )
     pages = pages_of(context)
     metrics = Metrics("1", lambda: MetricsSnapshot(service.store.view(), 0, 0))

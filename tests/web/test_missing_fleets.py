@@ -23,7 +23,7 @@ from tests.web.state_setup import StateSetup, named_fleet
 from tests.web.test_server_option import serving
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
 
     from controller.engine.daemon.state_store import FleetState
@@ -36,6 +36,9 @@ class LosesDb(Replicas):
         super().__init__()
         self.answers = answers
 
+    def keys_elsewhere(self, states: Iterable[FleetState]) -> list[str]:
+        return [one.key for one in states if one.name == "db"]
+
     def holder(self, state: FleetState) -> None:
         if state.name == "db":
             self.answers -= 1
@@ -43,26 +46,33 @@ class LosesDb(Replicas):
                 raise NoAnswerError(f"its holder is away, attempt {-self.answers}")
 
 
+class CutOff(Replicas):
+    """The lease store fails."""
+
+    def why_outdated(self, state: FleetState) -> str:
+        return "the store is down" if state.name == "db" else ""
+
+
 @contextmanager
-def daemon(answers: int = 0) -> Iterator[str]:
+def daemon(replicas: Replicas) -> Iterator[str]:
     """Yield the URL of a daemon with the ready fleets ``web`` and ``db``."""
     setup = StateSetup()
     for fleet in (named_fleet("web", 1), named_fleet("db", 1)):
         setup.converge(fleet)
         setup.run_pass(fleet)
-    with serving(setup, replicas=LosesDb(answers)) as url:
+    with serving(setup, replicas=replicas) as url:
         yield url
 
 
 @pytest.mark.slow
 def test_incomplete_answers_are_failures(tmp_path: Path) -> None:
     """Commands print what is known, name the missing fleet and fail, unless they were asked about other fleets."""
-    with daemon() as url:
+    with daemon(LosesDb()) as url:
 
         def run(line: str) -> tuple[int, bool, bool]:
             ran = Shell(tmp_path).run(*line.split(), "--server", url)
             assert "found" not in ran.err
-            return ran.code, "web" in ran.out, "fleet db: its holder is away" in ran.err
+            return ran.code, "web" in ran.out, "db: its holder is away" in ran.err
 
         for line in ("get fleets", "get instances", "get instances -o json", "get events"):
             assert run(line) == (Exit.THROTTLED, True, True), line
@@ -70,6 +80,7 @@ def test_incomplete_answers_are_failures(tmp_path: Path) -> None:
             "get instances db",
             "describe db",
             "explain db/db-000001",
+            "explain db-rg/db",
             "rollout status db",
         ):
             assert run(line) == (Exit.THROTTLED, False, True), line
@@ -79,6 +90,20 @@ def test_incomplete_answers_are_failures(tmp_path: Path) -> None:
         request = ViewRequest("fleets", (), (), ProviderOptions(), url)
         notices = next(samples(request, Printer(), lambda: None)).notices
         assert notices[0].startswith("no answer for fleet db: its holder is away")
+
+
+@pytest.mark.slow
+def test_outdated_answers_have_a_warning(tmp_path: Path) -> None:
+    """Commands print the last observation of a fleet that nobody holds with a warning, but it ends no wait."""
+    warning = "warning: no current observation of fleet db: the store is down"
+    with daemon(CutOff()) as url:
+        shell = Shell(tmp_path)
+        for line in ("get fleets", "get instances", "describe db", "explain db -o json"):
+            ran = shell.run(*line.split(), "--server", url)
+            assert (ran.code, "db" in ran.out, warning in ran.err) == (Exit.DONE, True, True), line
+        assert not shell.run("get", "instances", "web", "--server", url).err
+        ran = shell.run("wait", "db", "--timeout", "0", "--server", url)
+        assert (ran.code, "the store is down" in ran.err) == (Exit.ERROR, True)
 
 
 @pytest.mark.slow
@@ -95,7 +120,7 @@ def test_watch_keeps_missing_vms() -> None:
                 raise KeyboardInterrupt
             lines.append(text)
 
-    with daemon(answers=1) as url:
+    with daemon(LosesDb(answers=1)) as url:
         request = ViewRequest("instances", (), (), ProviderOptions(), url)
         with pytest.raises(click.exceptions.Exit):
             watch_fleets(request, PrintOptions(), Reader(), 0.01)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from aiohttp import web
+from aiohttp import ClientSession, web
 
 from controller.web.replicas import READ_SECONDS, SECRET
 from tests.harness.fakes.daemon_process import write_spec
@@ -197,6 +197,98 @@ def test_proxy_needs_the_trust_of_both(
         other = await cluster.start("ben", proxy(at_other))
         headers = {"X-Forwarded-User": "ana", "Evenkeel-Client": at_holder}
         assert (await other.post("/actions/web/pause", headers, reason="test")).status == status
+
+    run_cluster(tmp_path, story, web=1)
+
+
+def test_secret_alone_names_no_user(tmp_path: Path) -> None:
+    """What can be read in the lease container is not enough to name a user, and a daemon leaves no voucher there."""
+
+    async def story(cluster: Cluster) -> None:
+        holder, other = await pair(cluster, access=proxy())
+        path, user = "/actions/web/pause", {"X-Forwarded-User": "ana"}
+        key = holder.setup.state("web").key
+        read = {SECRET: "secret of ann", "Evenkeel-Fleet": key, "Evenkeel-Client": "127.0.0.1"}
+        for voucher in ({}, {"Evenkeel-Voucher": "guessed"}):
+            assert (await holder.post(path, user | read | voucher, reason="test")).status == 403
+        assert (await other.post(path, user, reason="test")).status == 200
+        vouchers = tmp_path / "blobs/templates/vouchers"
+        assert not list(vouchers.glob("*.json"))
+        vouchers.rename(tmp_path / "away")
+        vouchers.touch()
+        failed = await other.post(path, user, reason="test")
+        assert (failed.status, "nothing was done" in failed.text) == (503, True)
+
+    run_cluster(tmp_path, story, web=1)
+
+
+def test_last_observation_during_an_outage(tmp_path: Path) -> None:
+    """While the lease store fails, each daemon shows the last observation as outdated, and actions work."""
+
+    async def story(cluster: Cluster) -> None:
+        daemons = await pair(cluster)
+        for one in daemons:
+            one.is_cut = True
+        await cluster.host.sleep(REBALANCED_SECONDS)
+        for one in daemons:
+            for path in LISTS:
+                found = await one.json(path)
+                assert (bool(found["items"]), "error" in found) == (True, False)
+                assert "the store is busy" in found["outdated"][0]["why"]
+            for path in ("/", "/rollouts"):
+                assert "No current observation of fleet web" in (await one.get(path)).text
+            for path in ("/fleets/web", "/fleets/web/web-000001"):
+                answer = await one.get(path)
+                assert (answer.status, "Last observed" in answer.text) == (200, True)
+            assert (await one.post("/actions/web/pause", token=ANA)).status == 200
+
+    run_cluster(tmp_path, story, web=1)
+
+
+def test_no_observation_from_before_another_holder(tmp_path: Path) -> None:
+    """A daemon does not show its last observation once it knows that another has had the fleet since."""
+
+    async def story(cluster: Cluster) -> None:
+        first, second = await pair(cluster)
+        first.is_cut = True
+        await cluster.host.sleep(TAKEOVER_SECONDS)
+        first.is_cut = False
+        await cluster.host.sleep(10)
+        # It keeps reading the leases, but does not take the fleet back.
+        first.lease.set_fleets({"another"})
+        assert (first.fleets, second.fleets) == ([], ["web"])
+        await second.stop()
+        await cluster.host.sleep(10)
+        assert first.lease.other_holder(first.setup.state("web").key) is None
+        assert (await first.get("/api/v1/fleets/web")).status == 503
+
+    run_cluster(tmp_path, story, web=1)
+
+
+def test_start_without_the_lease_store(tmp_path: Path) -> None:
+    """A daemon that has never had a lease lists and shows its fleets, but does not say that they have no VMs."""
+
+    async def story(cluster: Cluster) -> None:
+        one = await cluster.start("ann", is_cut=True)
+        for path in ("/fleets/web", "/api/v1/fleets/web", "/api/v1/fleets/web/describe"):
+            assert (await one.get(path)).status == 200
+        assert "error" not in await one.json("/api/v1/fleets")
+        assert "no answer for fleet web" in (await one.json("/api/v1/instances"))["error"]
+
+    run_cluster(tmp_path, story, web=1)
+
+
+@pytest.mark.parametrize(("asked", "is_polled"), [(0, False), (1, True)])
+def test_pages_poll_only_for_fleets_elsewhere(
+    tmp_path: Path, asked: int, *, is_polled: bool
+) -> None:
+    """Open pages of a daemon that holds all fleets are loaded again only after a change."""
+
+    async def story(cluster: Cluster) -> None:
+        url = (await pair(cluster))[asked].server.url
+        async with ClientSession() as session, session.get(f"{url}/events") as stream:
+            await cluster.host.sleep(10)
+            assert (b"elsewhere" in stream.content.read_nowait()) == is_polled
 
     run_cluster(tmp_path, story, web=1)
 

@@ -7,16 +7,18 @@ import zlib
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import quote, unquote, urlencode, urlsplit
 
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
+from controller.formats.views.missing_fleets import WARNING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from http.client import HTTPResponse
 
     from controller.cli.output.get_tables import Item
+    from controller.cli.output.printer import Printer
 
 TIMEOUT_SECONDS = 10.0
 MAX_RESPONSE_BYTES = 256 * 1024 * 1024
@@ -35,13 +37,14 @@ class Server:
     """The daemon at ``url``. All methods raise ``CommandError`` if it does not answer as expected."""
 
     url: str
+    printer: Printer | None = None
 
     def listing(self, kind: str, **filters: str | Sequence[str]) -> Item:
-        """Get all fleets, instances or events: ``{apiVersion, kind: List, at, items, missing}``."""
+        """Get all fleets, instances or events: ``{apiVersion, kind: List, at, items, missing, outdated}``."""
         pages = list(self.pages(kind, **filters))
         return pages[0] | {
             key: [one for page in pages for one in objects(page.get(key))]
-            for key in ("items", "missing")
+            for key in ("items", "missing", "outdated")
         }
 
     def pages(self, kind: str, **filters: str | Sequence[str]) -> Iterator[Item]:
@@ -111,6 +114,8 @@ class Server:
         try:
             connection.request("GET", target, headers=_HEADERS)
             response = connection.getresponse()
+            if self.printer and (warning := response.headers.get(WARNING)):
+                self.printer.message(f"evenkeel: warning: {legible(unquote(warning))}")
             return response.status, response.headers.get_content_type(), self._body(response)
         except (OSError, HTTPException) as error:
             reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
@@ -162,9 +167,9 @@ def known_fleets(fleets: Sequence[Item]) -> str:
     return f"known fleets: {', '.join(names)}{more}" if names else "the daemon has no fleets"
 
 
-def missing_in(listing: Item) -> dict[str, str]:
-    """Return the fleets of a list for which no daemon has answered, by label, each with the reason."""
-    found = objects(listing.get("missing"))
+def reasons_in(listing: Item, key: str) -> dict[str, str]:
+    """Return the fleets of a list that are ``missing`` or ``outdated``, by label, each with the reason."""
+    found = objects(listing.get(key))
     return {str(one.get("fleet")): legible(str(one.get("why"))) for one in found}
 
 

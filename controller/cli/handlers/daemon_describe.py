@@ -16,7 +16,9 @@ if TYPE_CHECKING:
 def describe_at(url: str, name: str, printer: Printer) -> int:
     """Print the daemon's description of a fleet. Raises ``CommandError``."""
     path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/describe"
-    printer.data(legible(Server(url).text(path, width=str(printer.out.table_width), server=url)))
+    printer.data(
+        legible(Server(url, printer).text(path, width=str(printer.out.table_width), server=url))
+    )
     return Exit.DONE
 
 
@@ -25,9 +27,9 @@ def rollout_at(url: str, name: str, printer: Printer) -> int:
     path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/rollout"
     if printer.output == "text":
         width = str(printer.out.table_width)
-        printer.data(legible(Server(url).text(path, form="text", width=width)))
+        printer.data(legible(Server(url, printer).text(path, form="text", width=width)))
     else:
-        printer.document(Server(url).document(path))
+        printer.document(Server(url, printer).document(path))
     return Exit.DONE
 
 
@@ -42,18 +44,19 @@ def explain_at(url: str, subject: str, printer: Printer) -> int:
     try:
         return _explain(url, fleet, instance, printer)
     except CommandError as error:
-        if error.code is not Exit.ERROR:
+        if error.code not in {Exit.ERROR, Exit.THROTTLED}:
             raise
         try:
             return _explain(url, subject, "", printer)
-        except CommandError:
-            raise error from None
+        except CommandError as second:
+            is_no_fleet = second.code is Exit.ERROR
+            raise (error if is_no_fleet else second) from None
 
 
 def _explain(url: str, name: str, instance: str, printer: Printer) -> int:
     path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/explain"
     query = {"instance": instance} if instance else {}
-    server = Server(url)
+    server = Server(url, printer)
     if printer.output == "text":
         width = str(printer.out.table_width)
         printer.data(legible(server.text(path, form="text", width=width, **query)))

@@ -36,7 +36,7 @@ def describe(  # noqa: PLR0913 -- one for each option
     if server is not None and as_text:
         return describe_at(server, name, printer)
     if server is not None:
-        print_document(Server(server).fleet(name), printing, printer)
+        print_document(Server(server, printer).fleet(name), printing, printer)
         return 0
     gathered = observe_fleets(paths, source, printer, names=(name,), trail=trail)
     for fleet_view in gathered.fleet_views:

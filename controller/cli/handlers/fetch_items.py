@@ -6,14 +6,14 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from controller.cli.handlers.daemon_client import Server, known_fleets, missing_in, objects
+from controller.cli.handlers.daemon_client import Server, known_fleets, objects, reasons_in
 from controller.cli.handlers.observe_fleets import observe_fleets
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.core.acceptance.selector import Selector
 from controller.engine.system.clock import WallClock
-from controller.formats.views.missing_fleets import missing_sentences
+from controller.formats.views.missing_fleets import missing_sentences, outdated_sentences
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping, Sequence
@@ -45,18 +45,20 @@ class ViewRequest:
 class ViewResult:
     """The fetched items. ``now`` is the time of the observation, ``code`` the exit code.
 
-    ``missing`` are the fleets for which no daemon has answered, by label, each with the reason.
+    ``missing`` are the fleets for which no daemon has answered, by label, each with the reason. ``outdated`` are
+    those that no daemon observes now.
     """
 
     items: tuple[Item, ...]
     now: datetime
     code: Exit = Exit.DONE
     missing: Mapping[str, str] = field(default_factory=dict)
+    outdated: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def gaps(self) -> list[str]:
-        """Sentences that name the missing fleets."""
-        return missing_sentences(self.missing.items())
+        """Sentences that name the missing and the outdated fleets."""
+        return missing_sentences(self.missing.items()) + outdated_sentences(self.outdated.items())
 
 
 def fetch_items(request: ViewRequest, printer: Printer) -> ViewResult:
@@ -97,7 +99,8 @@ def _from_daemon(request: ViewRequest, url: str) -> ViewResult:
     pages = list(fetch_pages(request, url))
     items = tuple(item for page in pages for item in page.items)
     missing = {label: why for page in pages for label, why in page.missing.items()}
-    return ViewResult(items, pages[0].now, missing=missing)
+    outdated = {label: why for page in pages for label, why in page.outdated.items()}
+    return ViewResult(items, pages[0].now, missing=missing, outdated=outdated)
 
 
 def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
@@ -123,10 +126,14 @@ def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
 
 
 def _result(items: Sequence[Item], listing: Item, labels: Container[object] | None) -> ViewResult:
-    """Return the items of a list with those of its missing fleets that were asked for; ``labels`` None: all."""
-    missing = missing_in(listing).items()
-    asked = {label: why for label, why in missing if labels is None or label in labels}
-    return ViewResult(tuple(items), _time(listing.get("at")), missing=asked)
+    """Return the items of a list with those of its missing and outdated fleets that were asked for; ``labels`` None: all."""
+
+    def asked(key: str) -> dict[str, str]:
+        found = reasons_in(listing, key).items()
+        return {label: why for label, why in found if labels is None or label in labels}
+
+    now = _time(listing.get("at"))
+    return ViewResult(tuple(items), now, missing=asked("missing"), outdated=asked("outdated"))
 
 
 def _filters(request: ViewRequest) -> dict[str, str | Sequence[str]]:

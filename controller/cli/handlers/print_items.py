@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.options.output_format import COLUMNS, JSONPATH, Form
@@ -13,7 +13,7 @@ from controller.formats.redact import redact
 from controller.formats.text import without_controls
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Sequence
     from datetime import datetime
 
     from controller.cli.handlers.fetch_items import ViewResult
@@ -88,13 +88,13 @@ def lines_of(
 
 def print_pages(
     kind: str, pages: Iterable[ViewResult], printing: PrintOptions, printer: Printer
-) -> Mapping[str, str]:
-    """Print a table while its pages arrive, and return the missing fleets. As in kubectl, a later page can widen a column."""
-    missing: dict[str, str] = {}
+) -> list[ViewResult]:
+    """Print a table while its pages arrive, and return them without their items. As in kubectl, a later page can widen a column."""
+    printed: list[ViewResult] = []
     header: tuple[str, ...] | None = None
     widths: list[int] = []
     for page in pages:
-        missing |= page.missing
+        printed.append(replace(page, items=()))
         if not page.items:
             continue
         rows = _rows(kind, page.items, page.now, printing.form)
@@ -104,9 +104,9 @@ def print_pages(
         widths = needed if is_new else list(map(max, needed, widths))
         lines = print_columns(rows, width=printer.out.table_width, at_least=widths)
         printer.data("\n".join(lines if is_new and printing.headers else lines[1:]))
-    if header is None and not missing:
+    if header is None and not any(page.missing for page in printed):
         printer.message(f"no {kind} found")
-    return missing
+    return printed
 
 
 def _rows(kind: str, items: Sequence[Item], now: datetime, form: Form) -> list[tuple[str, ...]]:

@@ -73,6 +73,7 @@ from controller.web.routes import ServerContext, middlewares_of, pages_of, route
 from controller.web.server import MAX_CONNECTIONS, ServerSettings, StatusServer
 from controller.web.slices import SLICE_VMS, in_slices
 from controller.web.spot_notices import NoticeRoutes
+from controller.web.vouchers import Vouchers
 from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
@@ -329,6 +330,7 @@ class _Run:
     async def _serve(self, service: Service, metrics: Metrics) -> tuple[StatusServer, StatusPages]:
         host, port = self.request.listen
         lease, waves = service.deps.fleet_lease, self.composition.services.waves
+        history = self.composition.services.history
         shared = lease if isinstance(lease, DaemonShardLease) else None
         shown = ServerContext(
             service.store,
@@ -338,6 +340,7 @@ class _Run:
             self._speed,
             deletions=service.deletions,
             replicas=Replicas(shared),
+            vouchers=Vouchers(history.documents) if history else None,
             waves=waves.policy if waves else None,
         )
         access = self.request.access

@@ -60,7 +60,8 @@ class _Waiting:
         rest: dict[str, Item] = {name: {"name": name} for name in sorted(self.known)}
         for fleet in result.items:
             name = name_of(fleet)
-            if name not in result.missing and self.goal.met(fleet) and not _is_spec_pending(fleet):
+            is_current = name not in result.missing and name not in result.outdated
+            if is_current and self.goal.met(fleet) and not _is_spec_pending(fleet):
                 if name not in self.done:
                     self.printer.data(f"fleet/{name} condition met: {self.goal.text}")
                 self.done.add(name)
@@ -133,7 +134,7 @@ async def _until(
     while rest := work.evaluate(result, clock.now):
         left = end - clock.elapsed
         if left <= 0:
-            raise _time_is_up(rest, result.missing, work.goal, seconds)
+            raise _time_is_up(rest, {**result.outdated, **result.missing}, work.goal, seconds)
         await clock.sleep(min(interval, left))
         # If an observation fails, the last one is used until the next succeeds.
         result = await _observe_or_none(observe, daemon=daemon) or result
@@ -170,11 +171,11 @@ def _is_spec_pending(fleet: Item) -> bool:
 
 
 def _time_is_up(
-    rest: Mapping[str, Item], missing: Mapping[str, str], goal: Goal, timeout: float
+    rest: Mapping[str, Item], reasons: Mapping[str, str], goal: Goal, timeout: float
 ) -> CommandError:
     def state(fleet: Item) -> str:
         return "its spec has just changed" if _is_spec_pending(fleet) else goal.now(fleet)
 
-    lines = [f"fleet {name}: {missing.get(name) or state(fleet)}" for name, fleet in rest.items()]
+    lines = [f"fleet {name}: {reasons.get(name) or state(fleet)}" for name, fleet in rest.items()]
     spent = human_duration(timeout)
     return CommandError("\n".join([f"timed out after {spent} waiting for {goal.text}", *lines]))

@@ -69,6 +69,7 @@ class FleetClaims:
         self._count = 0
         self._readings = 0
         self._sole_since: dict[str, int] = {}
+        self._last_claimed: dict[str, int] = {}
 
     def published(self, shard: int) -> frozenset[str]:
         """The fleets of a shard that this process claims."""
@@ -99,6 +100,10 @@ class FleetClaims:
     def tenure(self, key: str) -> int:
         """The number of the reading since which only this process has claimed the fleet; 0 if it has no such claim."""
         return self._sole_since[key] if self.seconds_left(key) > 0 else 0
+
+    def was_claimed_since(self, key: str, tenure: int) -> bool:
+        """Whether a reading after the start of this tenure has shown the claim of another process on the fleet."""
+        return self._last_claimed.get(word_of(key), 0) > tenure
 
     def rivals(self, key: str) -> list[Holder]:
         """The other running processes that claim the fleet, as last read."""
@@ -137,6 +142,7 @@ class FleetClaims:
             if _is_claim_of_another(record, self._leases.holder.id) and record.holder is not None:
                 for word in record.holder.claims:
                     self._others.setdefault(word, []).append(record)
+        self._last_claimed |= dict.fromkeys(self._others, self._readings)
         for one in self._published.values():
             if one.name in self._leases:
                 gained = {key for key in one.fleets - one.sole if word_of(key) not in self._others}

@@ -112,6 +112,9 @@ async function refresh() {
 
 const stream = new EventSource(new URL("../events", script));
 stream.addEventListener("changed", (event) => {
+  // "elsewhere" comes every few seconds, also if nothing has changed. It must not take away text that is being copied.
+  const isUnwanted = document.hidden || !getSelection().isCollapsed;
+  if (event.data === "elsewhere" && isUnwanted) return;
   if (event.data !== version) refresh();
 });
 stream.addEventListener("open", () => {

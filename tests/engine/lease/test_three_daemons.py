@@ -39,6 +39,7 @@ PATIENCE_SECONDS = 15
 
 UPDATE = "  update: {steps: [{members: 1, bakeMinutes: 1}]}\n"
 UNKNOWN = "says what it cannot know"
+_NOT_KNOWN = re.compile(r"(?i)no (answer for|current observation of) fleet")
 _CLOCK = re.compile(
     r"\d{4}-\d\d-\d\dT[\d:.]+Z|\d\d:\d\d:\d\d|\b\d+[smh](\d+[sm])?\b|127\.0\.0\.1:\d+"
 )
@@ -71,10 +72,10 @@ class Service:
         self.daemons.append(daemon)
 
     def fleets(self) -> list[dict[str, Any]]:
-        """Return all fleets; none while some are missing."""
+        """Return all fleets; none while some are missing or outdated."""
         WallClock().wait(1)
         found = self.daemons[-1].get("/api/v1/fleets")
-        return [] if "error" in found else found["items"]
+        return [] if "error" in found or "outdated" in found else found["items"]
 
     def edit(self, old: str, new: str) -> None:
         """Edit all specs, and wait for a pass with each."""
@@ -104,7 +105,7 @@ class Service:
             text = f"{ran.code:d} {ran.out} {ran.err}"
             assert (ran.code == Exit.THROTTLED) == ("no answer for" in ran.err), text
         text = " ".join(_CLOCK.sub("", text).split())
-        return UNKNOWN if "no answer for fleet" in text.lower() else text
+        return UNKNOWN if _NOT_KNOWN.search(text) else text
 
     def compare(self, fleet: str) -> None:
         clock = WallClock()
