@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.operations_record import parse_operations
 from controller.core.model import tags
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
 from providers.simulated.world.lifecycle import Phase
@@ -123,13 +125,24 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
             yield "I20", f"pool {pool.name!r} wants {fewest} to {most} and has {sorted(members)}"
         yield from (("I35", words) for words in _unfinished_rollout(it, pool))
         yield from (("I20", words) for words in _unfinished_scaling(it, pool))
-    if ":" in now.set_tags.get(tags.OPERATIONS, "") and fleet.operations:
+    if fleet.operations and _has_unfinished_operation(now):
         yield "I20", "the operations are not complete"
     if fleet.migration and now.old_vms:
         yield "I20", f"the old VMs {sorted(now.old_vms)} are on"
     limit = fleet.limits.max_hourly_cost
     if limit is not None and len(now.vms) < min(limit, sum(most for *_, most in it.ranges)) // 1:
         yield "I20", f"the cost limit allows more than {sorted(now.vms)}"
+
+
+def _has_unfinished_operation(now: Moment) -> bool:
+    """A fleet does not wait for warm and quarantined VMs: docs/disruptions.md, "Operations"."""
+    for reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).values():
+        needing = {name for name in now.vms if reach.is_needed(serial_of(name) or -1)}
+        if 0 in reach.passed:
+            needing |= {name for name, vm in now.vms.items() if tags.NEEDS in vm.tags}
+        if not (reach.is_complete or (needing and needing <= now.roles.keys())):
+            return True
+    return False
 
 
 def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
