@@ -21,6 +21,8 @@ EXPIRED = "expired"
 
 LOW_BYTES = 256 * 1024 * 1024
 """Room for about 300,000 changes."""
+LARGE_BYTES = 512 * 1024 * 1024
+"""Half of the volume in the Kubernetes manifests. The limit of an ``emptyDir``, like a quota, does not show as free space."""
 
 
 def expired_files(path: Path, before: datetime) -> Iterator[tuple[Path, str]]:
@@ -51,7 +53,7 @@ def _header_before(file: Path, before: datetime) -> Record | None:
     return header if at is not None and at < before else None
 
 
-def space_warning(path: Path, free_bytes: Callable[[Path], int]) -> str:
+def space_warning(path: Path, free_bytes: Callable[[Path], int], *, has_retention: bool) -> str:
     """Return the warning that the volume of a trail fills up; empty if it does not, or if that is unknown."""
     with suppress(OSError):
         size = sum(file.stat().st_size for file in closed_files(path))
@@ -60,5 +62,10 @@ def space_warning(path: Path, free_bytes: Callable[[Path], int]) -> str:
             return (
                 f"the volume of the audit trail {path} has less than {limit // 2**20} MiB left, and no changes are "
                 "made when it is full. Enlarge it, or remove old records with --audit-retention"
+            )
+        if size >= LARGE_BYTES and not has_retention:
+            return (
+                f"the audit trail {path} has more than {LARGE_BYTES // 2**20} MiB and grows without a limit, which may "
+                "exceed that of its volume. Set --audit-retention, or archive its oldest files"
             )
     return ""

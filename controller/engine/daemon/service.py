@@ -394,7 +394,9 @@ class Service:
                     await host.run_until_done(partial(self._trail.expire, retention))
                 except TrailError as error:
                     self._log.line("audit", warning=True, told=str(error))
-            warning = space_warning(self._trail.path, host.free_bytes)
+            warning = space_warning(
+                self._trail.path, host.free_bytes, has_retention=retention is not None
+            )
             if warning and warning != self._space_warning:
                 self._log.line("audit", warning=True, told=warning)
             self._space_warning = warning

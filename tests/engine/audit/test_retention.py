@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.engine.audit.retention import LARGE_BYTES, space_warning
 from controller.engine.audit.trail import Trail
 from controller.engine.audit.trail_files import closed_files
 from controller.engine.audit.trail_reader import verify_trail
@@ -101,3 +102,12 @@ def test_warning_before_the_volume_is_full(tmp_path: Path) -> None:
         assert (inbox.states(), setup.converged("web")) == (["Firing DaemonImpaired"], True)
 
     run_service(tmp_path, script, resync_seconds=600)
+
+
+def test_warning_for_an_invisible_limit(tmp_path: Path) -> None:
+    """A trail without a retention is warned of at half a gigabyte, however much space its volume seems to have."""
+    trail = tmp_path / "audit.jsonl"
+    with trail.with_suffix(".jsonl.000001").open("wb") as file:
+        file.truncate(LARGE_BYTES)
+    assert "--audit-retention" in space_warning(trail, lambda _: 2**40, has_retention=False)
+    assert not space_warning(trail, lambda _: 2**40, has_retention=True)
