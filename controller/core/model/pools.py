@@ -8,6 +8,8 @@ its template, or only its size, if that pool is new: otherwise a database could 
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
 
+A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for.
+
 Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """
 
@@ -24,11 +26,11 @@ from controller.core.model.availability import (
     is_surely_off,
     serves,
 )
-from controller.core.model.tags import FORMER_POOL, created_from
+from controller.core.model.tags import FORMER_POOL, REPLACES, SUBSTITUTE_FOR, created_from
 from providers.documents import mapping_in
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -47,24 +49,29 @@ def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict
         (one for one in members if one.name not in tagged),
         key=lambda one: (serves(one.instance, now) is Answer.NO, one.name),
     )
-    assignment = _Assignment(fleet, tagged, members, now)
+    originals = _originals([one for one in members if _is_active(one, now)])
+    assignment = _Assignment(fleet, tagged, members, now, additional=originals)
     active = [one for one in others if _is_active(one, now)]
-    free = [one for one in active if _is_free(one)]
-    # They count in any case, so VMs of removed pools get only the places that are left.
-    assignment.fill(free, _has_template)
-    assignment.fill(free, _looks_like)
-    assignment.fill(free, assignment.may_replace)
-    assignment.fill(free, lambda _pool, _member: True)
-    for member in free:
-        assignment.add_anyway(member)
-    assignment.fill(active, assignment.may_continue)
-    assignment.fill(active, assignment.may_replace)
+    assignment.distribute([one for one in active if one.name not in originals])
+    for member in (one for one in active if one.name in originals):
+        assignment.add_beside(member, originals[member.name])
     for member in others:
         if _is_free(member):
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
     return assignment.pools
+
+
+def _originals(members: Sequence[Member]) -> dict[str, str]:
+    """Return the VMs that were created for another one of these, each with the name of that one."""
+    names = {one.name for one in members}
+    return {
+        one.name: original
+        for one in members
+        for tag in (REPLACES, SUBSTITUTE_FOR)
+        if (original := one.instance.tags.get(tag, "")) in names and original != one.name
+    }
 
 
 def assign_with_role(
@@ -136,7 +143,12 @@ class _Assignment:
     """The pools assigned so far, how many VMs each pool lacks, and the templates of the VMs that have its tag."""
 
     def __init__(
-        self, fleet: Fleet, tagged: Mapping[str, Pool], members: Sequence[Member], now: datetime
+        self,
+        fleet: Fleet,
+        tagged: Mapping[str, Pool],
+        members: Sequence[Member],
+        now: datetime,
+        additional: Collection[str],
     ) -> None:
         self.pools = dict(tagged)
         self._fleet = fleet
@@ -148,7 +160,29 @@ class _Assignment:
                 name = tagged[member.name].name
                 self._templates[name].add(member.fingerprint)
                 self._sizes[name].add(member.instance.size.lower())
-                self._lacking[name] -= _counts(member, now)
+                self._lacking[name] -= _counts(member, now) and member.name not in additional
+
+    def distribute(self, members: Sequence[Member]) -> None:
+        """Assign VMs that take a place each."""
+        free = [one for one in members if _is_free(one)]
+        # They count in any case, so VMs of removed pools get only the places that are left.
+        self.fill(free, _has_template)
+        self.fill(free, _looks_like)
+        self.fill(free, self.may_replace)
+        self.fill(free, lambda _pool, _member: True)
+        for member in free:
+            self.add_anyway(member)
+        self.fill(members, self.may_continue)
+        self.fill(members, self.may_replace)
+
+    def add_beside(self, member: Member, original: str) -> None:
+        """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
+        pool = self.pools.get(original)
+        if pool is None or self._lacking[pool.name] <= 0:
+            self.fill([member], self.may_continue)
+            self.fill([member], self.may_replace)
+        if pool and member.name not in self.pools:
+            self._assign(member, [pool])
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""

@@ -396,3 +396,15 @@ def test_untagged_vms_cost_few_reads() -> None:
         web.by_hand(name, TagChange({tags.ROLE: None}))
     seen = web.preview()
     assert len(reads.names_to_read(web.fleet, seen.observed, seen.memory)) == MAX_PER_PASS
+
+
+@pytest.mark.parametrize("image", [NEW, "3.0.0"])
+def test_successor_follows_renamed_pool(image: str) -> None:
+    """If a pool is renamed during its rollout, the additional VM belongs to it too, and no approval is needed."""
+    web = RunningFleet(update=quick(0), **pools(back=1, blue=2))
+    web.edit(pools=[*pools(back=1)["pools"], *pools(NEW, blue=2)["pools"]])
+    web.until(lambda: len(web.vms) == 4)
+    web.edit(pools=[*pools(back=1)["pools"], *pools(image, front=2)["pools"]])
+    assert web.preview().plan.approval is None
+    web.converge()
+    assert web.images == {OLD: 1, image: 2}
