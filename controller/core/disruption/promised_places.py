@@ -52,7 +52,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     """Return why a VM is not replaced: its successor is, or would be, where it weakens a promise."""
     if not is_bound(context, member, reason):
         return None
-    (pool, origin), counts = _place(context, member), _standing(context)
+    (pool, origin), counts = _place(context, member), _lasting(context)
     if successor := _successors(context).get(member.name):
         target = context.topology.domain_of(successor)
         before = moved(counts, pool, target, origin)
@@ -110,7 +110,7 @@ def _awaited(context: PlanningContext, replacing: Mapping[str, Reason]) -> Await
         if is_bound(context, member, replacing[member.name])
     )
     origins = _count(context, waiting) + _vacancies(context)
-    return Awaited(_promises(context), _standing(context), origins) if origins else None
+    return Awaited(_promises(context), _lasting(context), origins) if origins else None
 
 
 @once_per_context
@@ -179,6 +179,18 @@ def _promises(context: PlanningContext) -> Promises:
 def _standing(context: PlanningContext) -> Counts:
     """Count the fleet as it is promised now. A VM that is being replaced counts until it has a successor, even if it is deleted."""
     return _staying(context) + _vacancies(context)
+
+
+@once_per_context
+def _lasting(context: PlanningContext) -> Counts:
+    """Count the fleet without surplus VMs that only help out beside another one. The scale-in deletes these, whatever the spread."""
+    counts, gone = _standing(context).copy(), {*context.lost, *_successors(context)}
+    vms = [vm for vm in context.by_phase.active if vm.name not in gone]
+    names = {vm.name for vm in vms}
+    for helper in (vm for vm in reversed(vms) if vm.instance.tags.get(tags.REPLACES) in names):
+        pool = context.pools[helper.name]
+        counts[_place(context, helper)] -= _total(counts, pool) > pool.count
+    return counts
 
 
 @once_per_context

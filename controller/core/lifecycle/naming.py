@@ -79,7 +79,8 @@ def _matches(
         domain = choices[number].cell.domain
         at_home = [vm for vm in marked if context.topology.domain_of(vm) == domain]
         if at_home and len(found) < substitutes:
-            found[number] = _replaced_by(choices[number], at_home)
+            for_good = [vm for vm in at_home if not _stays(context, vm)]
+            found[number] = _replaced_by(choices[number], for_good or at_home)
             marked.remove(found[number])
     others = [number for number in numbers if number not in found]
     lost = len(numbers) - substitutes

@@ -231,3 +231,14 @@ def test_no_move_while_creations_are_stopped() -> None:
     web.edit(replicas=3, rebalance={}, placement={**THREE_ZONES, "exclude": ["2"]})
     web.run(90)
     assert not any(done.disruption_records for done in web.passes)
+
+
+def test_helpers_take_no_place_in_the_spread() -> None:
+    """A VM that is replaced during an operation gets a successor that suits the fleet without the operation's helpers."""
+    web = Web(replicas=5, update=quick(maxSurge=3), drain={"timeoutMinutes": 2})
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
+    web.one_pass()
+    web.skip(1)
+    web.ask(vm(4))
+    web.converge(240)
+    assert sorted(web.zones.values()) == [1, 2, 2]
