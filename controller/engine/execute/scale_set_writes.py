@@ -13,7 +13,7 @@ from controller.core.context import scale_set_tags
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.existing_set import zones_to_write
 from controller.core.model.snapshots import parse_serials, read_snapshot
-from controller.core.model.steps import Create, Delete, DeleteSet, EnsureSet, MarkSet, Tag
+from controller.core.model.steps import Create, Delete, DeleteSet, EnsureSet, MarkSet, Tag, Traffic
 from controller.core.protection import deletion_blockers, limits
 from controller.core.requeue import polling
 from controller.core.scaling import deletion_check
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from controller.core.model.observed import Observed
+    from controller.core.model.steps import Step
     from controller.engine.execute.outcome import ExecutionContext, Progress
     from providers.base import ScaleSet
 
@@ -113,21 +114,27 @@ async def record_deletion(work: ExecutionContext, progress: Progress) -> Progres
 async def record_counts(
     work: ExecutionContext, progress: Progress
 ) -> tuple[ExecutionContext, Progress]:
-    """Record a changed count or warm pool before a VM is created or deleted for it. If that fails, the returned plan does neither."""
+    """Record a changed count or warm pool before a VM is created, drained or deleted for it. If that fails, the returned plan does none of these."""
     # The entry of a renamed pool is found by the tags of its VMs, so it is moved before these change.
-    needs_counts = any(isinstance(step, Create | Delete | Tag) for step in work.plan.steps)
+    needs_counts = any(_needs_count(step) or isinstance(step, Tag) for step in work.plan.steps)
     if progress.stopped or not needs_counts:
         return work, progress
     if not has_counts(work, progress):
         progress = await write_settled(work, progress)
     if has_counts(work, progress):
         return work, progress
+    drained = (one.instance for one in work.plan.traffic if one.stops)
     unsent = (
         *(not_sent(Verb.DELETE, name, _COUNT_NOT_RECORDED) for name in work.plan.victims),
         *(not_sent(Verb.CREATE, one.instance, _COUNT_NOT_RECORDED) for one in work.plan.creates),
+        *(not_sent(Verb.TRAFFIC, name, _COUNT_NOT_RECORDED) for name in drained),
     )
-    others = tuple(step for step in work.plan.steps if not isinstance(step, Create | Delete))
+    others = tuple(step for step in work.plan.steps if not _needs_count(step))
     return replace(work, plan=replace(work.plan, steps=others)), progress.with_outcomes(*unsent)
+
+
+def _needs_count(step: Step) -> bool:
+    return isinstance(step, Create | Delete) or (isinstance(step, Traffic) and step.stops)
 
 
 def has_counts(work: ExecutionContext, progress: Progress) -> bool:

@@ -146,6 +146,18 @@ def test_unrecorded_count_deletes_nothing() -> None:
     assert (web.plan.desired, web.recorded(), web.requests) == (6, 8, [])
 
 
+def test_unrecorded_count_drains_nothing() -> None:
+    """A replacement does not stop the traffic of a VM for a lower count that cannot be stored."""
+    web = at(4, drain={"timeoutMinutes": 5}, template=template())
+    web.needs = 3
+    web.ask(vm(1))
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    web.provider = _NoTags(web.provider)
+    web.skip(20)
+    web.one_pass()
+    assert (web.plan.desired, web.recorded(), vm(1) in web.serving) == (3, 4, True)
+
+
 def test_lowered_maximum_waits_for_approval() -> None:
     """A10: ``maxReplicas`` lowered from 40 to 10 with 30 VMs waits for approval, also in a new process."""
     web = at(30)
