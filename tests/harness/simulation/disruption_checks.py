@@ -130,7 +130,9 @@ class DisruptionChecker(InvariantChecker):
     ) -> dict[str, DisruptionRecord]:
         """Return the disruption records of existing VMs by name: those on the scale set, or those in the tags ``of``."""
         text = tag_values.joined(self.tags_of(ref) if of is None else of, tags.LEAVING)
-        names = {str(serial_of(one.name)): one.name for one in self.members(ref)} if text else {}
+        vms = [one.name for one in self.members(ref)] if text else []
+        # The key of an adopted VM is its name.
+        names = {str(serial_of(name)): name for name in vms} | {name.lower(): name for name in vms}
         return {names[one.key]: one for one in parse_records(text) if one.key in names}
 
     def progress_of(self, ref: ScaleSetRef) -> dict[str, Progress]:

@@ -18,6 +18,7 @@ from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.model.tags import REPLACES
+from controller.core.placement.vacated import read_vacated
 from controller.core.scaling.victim_reasons import UNANSWERED
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
@@ -299,7 +300,7 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
         return
     if any(one.why == UNANSWERED for step in plan.deletes for one in step.victims):
         return
-    zones = list(plan.spread.before)
+    zones = _open_zones(observed, plan)
     counts = Counter(dict.fromkeys(zones, 0))
     counts.update(str(one.instance.zone) for one in owned if one.instance.zone in zones)
     best, gone = dict(counts), set(plan.victims)
@@ -313,6 +314,14 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     skew = max(found.values()) - min(found.values())
     if skew > max(best.values()) - min(best.values()):
         yield f"{dict(found)} after the plan, but {best} is possible"
+
+
+def _open_zones(observed: Observed, plan: Plan) -> list[str]:
+    """Return the zones to spread over. A new VM that has failed where an old one was down is replaced elsewhere: docs/rollouts.md."""
+    replaced = {one.replaces for one in plan.creates if one.reason is Reason.FAILED}
+    failed = {str(one.instance.zone) for one in observed.owned if one.name in replaced}
+    closed = (failed & read_vacated(observed).down) - {one.zone for one in plan.creates}
+    return [zone for zone in plan.spread.before if zone not in closed]
 
 
 CHECKS: tuple[tuple[str, Check], ...] = (

@@ -311,8 +311,9 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     waited = truth.world.now - truth.drains_begun.get(name, truth.world.now)
     is_over = waited >= 60 * drain.timeout_minutes
     is_down = any(moment.vms[name].down_in for moment in one.moments)
-    # An adopted VM is behind no load balancer.
+    # An adopted VM is behind no load balancer, so there are no connections to stop or to wait for.
     is_down |= name in truth.adopted
+    is_over |= name in truth.adopted and not drain.hooks
     may_skip = truth.world.pool_was_refused and (bool(drain.hooks) or (is_over and not drain.waits))
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
