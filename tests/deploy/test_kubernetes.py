@@ -136,12 +136,10 @@ def test_dns_caches_can_be_reached() -> None:
 @pytest.mark.parametrize("overlay", ["configmap", "git-sync"])
 def test_replicas_reach_each_other(overlay: str) -> None:
     """Each pod advertises its own address, and the network policy lets pods connect to that of another."""
-    [deployment] = of_kind("Deployment", overlay)
-    pod = deployment["spec"]["template"]
-    [container] = [one for one in pod["spec"]["containers"] if one["name"] == "evenkeel"]
+    [container] = [one for one in pod(overlay)["containers"] if one["name"] == "evenkeel"]
     own = {"fieldRef": {"fieldPath": "status.podIP"}}
     assert {"name": "EVENKEEL_ADVERTISE_ADDRESS", "valueFrom": own} in container["env"]
-    peers = {"podSelector": deployment["spec"]["selector"]}
+    peers = {"podSelector": workload(overlay)["spec"]["selector"]}
     for direction, side in (("ingress", "from"), ("egress", "to")):
         policies = (one["spec"] for one in of_kind("NetworkPolicy", overlay))
         rules = [rule for one in policies for rule in one.get(direction, ())]
