@@ -28,7 +28,8 @@ def _are_shared(daemons: list[RunningDaemon]) -> bool:
     def holders() -> list[str]:
         time.sleep(10)
         found = daemons[0].get("/api/v1/fleets") or {"error": "no answer"}
-        return [] if "error" in found else [one["daemon"]["holder"] for one in found["items"]]
+        is_complete = not found.keys() & {"error", "outdated"}
+        return [one["daemon"]["holder"] for one in found["items"]] if is_complete else []
 
     before = holders()
     return len(set(before)) == len(daemons) and before == holders()
