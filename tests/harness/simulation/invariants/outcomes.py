@@ -40,6 +40,8 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
+_WITHOUT_HOST = frozenset({Phase.DEALLOCATED, Phase.START_FAILED})
+"""A VM for whose start Azure had no capacity is still deallocated."""
 _REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
 _NEVER_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 """Reasons of ``Ready`` for VMs that differ from a spec which does not ask for their replacement."""
@@ -172,7 +174,7 @@ def _unfinished_scaling(it: Situation, pool: Pool) -> Iterator[str]:
         for name, vm in it.now.vms.items()
         if name in it.now.roles and pool_of(it.fleet, vm) is pool and "@" not in it.now.roles[name]
     ]
-    if running := [vm.name for vm in warm if vm.life.phase is not Phase.DEALLOCATED]:
+    if running := [vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST]:
         yield f"the warm VMs {running} are not deallocated"
     wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
     is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
