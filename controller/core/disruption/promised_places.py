@@ -13,7 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.successor_places import Awaited, refusal
@@ -22,13 +22,12 @@ from controller.core.rollout import advance, failures, members, outage, second_t
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import Decisions, PlanningContext
     from controller.core.gate.promises import Counts
     from controller.core.model.observed import Member
-    from controller.core.model.reasons import Blocked
     from controller.spec.values import Pool
 
 _VOLUNTARY = frozenset(
@@ -60,8 +59,22 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         return refusal(context.topology, origin, promise, None) if promise else None
     return context.cached(
         (obstacle, pool, origin),
-        lambda facts: _without_place(facts, member),
+        lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a surplus VM would take the place of this one instead of a successor, and that none is in a right domain."""
+    pool, origin = _place(context, member)
+    helpers = [vm for vm in _helpers(context) if _place(context, vm)[0] == pool]
+    broken = [
+        _promises(context).broken_by_move(_lasting(context), pool, origin, domain)
+        for domain in context.domains(vm for vm in helpers if vm.is_normal)
+    ]
+    if not (broken and all(broken)):
+        return None
+    words = f"the additional VM {helpers[0].name} must be gone first: in its place, it would weaken {broken[0]}"
+    return Blocked(Prevented.BUDGET, words)
 
 
 def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
@@ -183,14 +196,30 @@ def _standing(context: PlanningContext) -> Counts:
 
 @once_per_context
 def _lasting(context: PlanningContext) -> Counts:
-    """Count the fleet without surplus VMs that only help out beside another one. The scale-in deletes these, whatever the spread."""
-    counts, gone = _standing(context).copy(), {*context.lost, *_successors(context)}
+    """Count the fleet without its helpers. The scale-in deletes these, whatever the spread."""
+    return _standing(context) - _count(context, _helpers(context))
+
+
+@once_per_context
+def _helpers(context: PlanningContext) -> Sequence[Member]:
+    """Return the surplus VMs that were created for another one which is not being replaced, as during an operation."""
+    gone = {*context.lost, *_successors(context)}
     vms = [vm for vm in context.by_phase.active if vm.name not in gone]
-    names = {vm.name for vm in vms}
-    for helper in (vm for vm in reversed(vms) if vm.instance.tags.get(tags.REPLACES) in names):
-        pool = context.pools[helper.name]
-        counts[_place(context, helper)] -= _total(counts, pool) > pool.count
-    return counts
+    originals = {vm.name for vm in vms} - _being_replaced(context)
+    found: list[Member] = []
+    for pool in context.fleet.pools:
+        own = context.members_of(pool, reversed(vms))
+        surplus = max(0, _total(_standing(context), pool) - pool.count)
+        found += [vm for vm in own if vm.instance.tags.get(tags.REPLACES) in originals][:surplus]
+    return found
+
+
+def _being_replaced(context: PlanningContext) -> set[str]:
+    return {
+        name
+        for name, record in context.disruption_records.items()
+        if record.action is Action.REPLACE and not record.waits
+    }
 
 
 @once_per_context
@@ -220,11 +249,7 @@ def _vacancies(context: PlanningContext) -> Counts:
 @once_per_context
 def _successors(context: PlanningContext) -> Mapping[str, Member]:
     """Return the successors by the names of the VMs that they are replacing."""
-    replaced = {
-        name
-        for name, record in context.disruption_records.items()
-        if record.action is Action.REPLACE and not record.waits
-    }
+    replaced = _being_replaced(context)
     if not replaced:
         return {}
     found: dict[str, Member] = {}

@@ -242,3 +242,14 @@ def test_helpers_take_no_place_in_the_spread() -> None:
     web.ask(vm(4))
     web.converge(240)
     assert sorted(web.zones.values()) == [1, 2, 2]
+
+
+def test_helper_does_not_empty_a_full_zone() -> None:
+    """The helper of an operation does not take the place of a VM in another zone, which could get no new one."""
+    web = Web(update=quick(maxSurge=1), drain={"timeoutMinutes": 2})
+    web.fill("3")
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
+    web.run(3)
+    web.ask(vm(3))
+    web.run(20)
+    assert vm(3) in web.vms
