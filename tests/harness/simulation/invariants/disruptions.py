@@ -217,8 +217,10 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
             rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
             is_changing = ">" in vm.tags.get(tags.TEMPLATE, "")
             return (
-                # A rollback may begin in the pass that deletes a VM which has failed.
                 is_changing
+                # A VM that has joined from another pool may differ only in its size.
+                or vm.size not in {size.name for size in one.pool.sizes}
+                # A rollback may begin in the pass that deletes a VM which has failed.
                 or (vm.name in truth.seen_unhealthy and not one.was_healthy)
                 or any(
                     version_of(m.vms.get(vm.name, vm)) != version_in(one.pool) for m in one.moments
