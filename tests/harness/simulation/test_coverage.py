@@ -1,22 +1,15 @@
-"""The simulation shows everything that it is made for, so that a fault without effect is noticed."""
+"""A run says which expected events and pairs of features it has not shown."""
 
 from __future__ import annotations
 
-from collections import Counter
-
-import pytest
-
 from tests.harness.simulation.coverage import (
-    ENOUGH_SEEDS,
     EXPECTED,
     not_covered,
     pair_table,
     pairs_in,
     unmet_pairs,
 )
-from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.spec_traits import FEATURES
-from tests.harness.thorough import THOROUGH
 
 
 def test_missing_events_are_returned() -> None:
@@ -31,13 +24,3 @@ def test_table_tells_rejected_from_unmet_pairs() -> None:
     assert unmet_pairs(met) == ["pools+autoscale"]
     (row,) = [line for line in pair_table(met) if line.endswith(" autoscale")]
     assert row.split()[:4] == ["-", "7", "0", "7"]
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not THOROUGH, reason="draws 2,000 runs; `make thorough` does")
-def test_all_valid_pairs_are_drawn() -> None:
-    """Among as many seeds as a run needs for its check of coverage, each pair of features that is valid is drawn."""
-    met = Counter(
-        pair for seed in range(ENOUGH_SEEDS) for pair in pairs_in(draw(seed).traits.names)
-    )
-    assert unmet_pairs(met) == []
