@@ -13,6 +13,7 @@ from controller.core.status.spec_match import (
     DRAINED,
     INSTANCES_NEED_PERSON,
     is_changing,
+    is_moving,
     will_change,
 )
 from controller.spec.values import Action
@@ -87,6 +88,15 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     ]
     if stopped and not (is_changing(plan) and will_change(plan)):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
+    yield from _locked_work(plan)
+
+
+def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:
+    """Unlike a pause, a lock is not meant for the work that it stops, so its owner has to be asked."""
+    left = [work for work in plan.disruptions if work.is_outstanding]
+    locks = [work.waits for work in left if work.waits and work.waits.reason is Prevented.LOCKED]
+    if left and len(locks) == len(left) and not (is_moving(plan) or plan.continues_at):
+        yield Prevented.LOCKED.value, f"{left[0].instance}: {locks[0].detail}"
 
 
 def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:

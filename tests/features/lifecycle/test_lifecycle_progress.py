@@ -16,7 +16,7 @@ from controller.core.model.tags import DISRUPTIONS
 from controller.core.plan import observe_context
 from controller.core.status.lasting_waits import find_lasting_wait
 from controller.spec.values import Action
-from providers.base import PowerOperation, Priority
+from providers.base import LockLevel, PowerOperation, Priority
 from providers.simulated.world.scenario import (
     BadTemplate,
     CapacityLimit,
@@ -142,6 +142,18 @@ def test_scale_out_in_a_rollout() -> None:
     web.edit(replicas=6)
     web.converge(100)
     assert web.images == {NEW: 6}
+
+
+def test_rollout_under_a_lock_is_stalled() -> None:
+    """A rollout that a lock on the group stops is stalled, names the lock, and ends when that is removed."""
+    web = RunningFleet(replicas=2, update=quick())
+    web.region.add_lock(LockLevel.CAN_NOT_DELETE, web.fleet.ref.resource_group_id)
+    web.edit(image=NEW)
+    web.run(5)
+    assert (web.stalled, "CanNotDelete lock" in web.said) == ("Locked", True)
+    web.region.world.own_locks.clear()
+    web.run(30)
+    assert (web.stalled, len(web.sent("delete"))) == (None, 2)
 
 
 def test_wait_for_a_vm_that_stays_down() -> None:
