@@ -33,6 +33,7 @@ from tests.harness.simulation.moments import (
     limits_of,
     pool_of,
     roles_of,
+    slot_number,
     with_fewest_vms,
     with_most_vms,
 )
@@ -280,7 +281,7 @@ class DisruptionChecker(InvariantChecker):
                 vm.name for at, vm in own if vm.name in at.roles or tags.SUBSTITUTE_FOR in vm.tags
             }
             # A slot that is wanted gets its VM also while the scale-in of higher ones has to wait.
-            beside |= {vm.name for _, vm in own if _slot_number(vm) > pool.replicas}
+            beside |= {vm.name for _, vm in own if slot_number(vm) > pool.replicas}
             surge = min(len(marked), limits_of(fleet, pool).surge)
             # VMs for the same purpose may be requested at the same time.
             more = len(beside) + is_beside * max(2, pool.replicas)
@@ -389,10 +390,6 @@ class DisruptionChecker(InvariantChecker):
         asked = {one.id for spec in specs for one in spec.operations if one.action is action}
         if self._operations[name, action] > len(asked):
             self.world.report("I32", f"{name} gets {action} once more than {sorted(asked)} ask for")
-
-
-def _slot_number(vm: InstanceRecord) -> int:
-    return int(vm.tags.get(tags.SLOT, "0").rpartition("/")[2] or 0)
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

@@ -114,6 +114,19 @@ def draw(seed: int, *, plain: bool = False, arm: bool = False, large: bool = Fal
     the seed says. ``large``: with fleets of up to 200 VMs, or 40 with events.
     """
     rng = random.Random(f"options {seed}")
+    options = _without_features(rng, seed, plain=plain, arm=arm, large=large)
+    return options if plain else _with_features(rng, options)
+
+
+def events_of(seed: int) -> set[Event]:
+    """Return the events of a seed. This is much quicker than ``draw``, which validates specs."""
+    options = _without_features(random.Random(f"options {seed}"), seed)
+    return {event for _, event in options.events}
+
+
+def _without_features(
+    rng: random.Random, seed: int, *, plain: bool = False, arm: bool = False, large: bool = False
+) -> Options:
     arm = (not plain and rng.random() < _ARM_SHARE) or arm
     large = ((not plain and rng.random() < _LARGE_SHARE) or large) and not arm
     has_events = not plain and rng.random() < _EVENTS_SHARE
@@ -123,8 +136,7 @@ def draw(seed: int, *, plain: bool = False, arm: bool = False, large: bool = Fal
     faults = _draw_faults(rng, kinds, has_events=has_events)
     # A deletion has a hold time, which shorter runs would not outlast.
     seconds = max(options.seconds, 1200.0 * (Fault.TOMBSTONE in faults))
-    options = replace(options, arm=arm, faults=faults, seconds=seconds)
-    return options if plain else _with_features(rng, options)
+    return replace(options, arm=arm, faults=faults, seconds=seconds)
 
 
 def _draw_processes(rng: random.Random, seed: int, *, has_events: bool) -> Options:

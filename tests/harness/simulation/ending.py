@@ -109,7 +109,7 @@ class Ending:
         opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
         since = max(self.changed_at[ref.name] - _CHECK_SECONDS, self.began, opens)
         reports = self._reports(ref, max(since, world.last_late_arrival))
-        if not reports:
+        if not reports or any(outcomes.inexcusable(it)):
             return None
         if not any(outcomes.differences(it)) and outcomes.is_reported_as_done(it, reports):
             return "" if self._reports(ref, world.checker.last_write) else None
@@ -134,6 +134,7 @@ class Ending:
         world = self._world
         world.record.hit(f"ended with {obstacle or 'all work done'}")
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
+        world.report_all("I42", outcomes.costs_are_within_limit(it))
         world.report_all("I44", world.neighbour.losses())
         if before := world.checker.spread_to_keep(it.fleet, it.now):
             world.record.hit("promises checked")
@@ -155,7 +156,9 @@ class Ending:
             said += [f"{blocked.reason}: {blocked.detail}" for blocked in report.plan.blocked]
         invariant, words = next(outcomes.differences(it), ("I21", "it matches its spec"))
         has_stopped = world.now - self.changed_at[ref.name] > _STOPPED_SECONDS
-        if ref.name in world.reverted:
+        if found := next(outcomes.inexcusable(it), None):
+            invariant, words = found
+        elif ref.name in world.reverted:
             invariant = "I18"
         elif has_stopped and world.people.have_work:
             invariant = "I37"
@@ -183,6 +186,9 @@ class Ending:
             world.report("I20", f"writes do not end within {sum(_HOURS_UNTIL_QUIET)} hours")
         elif await self._pass_after(_QUIET_HOURS) and await self._pass_after(1):
             world.report("I20", "writes begin again a day after they have ended")
+        for ref in world.refs:
+            for invariant, words in outcomes.differences(self._situation(ref)):
+                world.report(invariant, f"a day after the work has ended, {words}")
         reports = world.controllers.reports
         world.report_all("I22", convergence.no_orphans(world.checker))
         world.report_all("I21", convergence.reports_converged(reports))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
 if TYPE_CHECKING:
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool, Share
     from providers.simulated.world.records import InstanceRecord
+
+REGULAR_PRICE, SPOT_PRICE = 1.0, 0.5
+_UNBILLED = frozenset({Phase.DEALLOCATING, Phase.DEALLOCATED, Phase.CREATE_FAILED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +104,11 @@ def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
     return next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
 
 
+def slot_number(vm: InstanceRecord) -> int:
+    """Return the number of a VM's slot; 0 without one."""
+    return int(vm.tags.get(tags.SLOT, "0").rpartition("/")[2] or 0)
+
+
 def version_of(vm: InstanceRecord) -> Version:
     """Return what a VM runs."""
     user_data = _decoded(vm.document.get("userData"))
@@ -163,6 +172,22 @@ def recorded_count(pool: Pool, moment: Moment) -> int | None:
     key = hashlib.sha256(pool.name.encode()).hexdigest()[:4]
     found = re.search(rf"{key}=(\d+)/", tag_values.joined(moment.set_tags, tags.REPLICAS))
     return int(found[1]) if found else None
+
+
+def least_cost(fleet: Fleet, moments: Sequence[Moment], vms: Iterable[InstanceRecord]) -> float:
+    """Return what VMs cost at least. One that stands in for another is free, as are those beyond the count of their pool."""
+    billed = [
+        vm
+        for vm in vms
+        if vm.life.phase not in _UNBILLED
+        if moments[0].vms.keys().isdisjoint(map(vm.tags.get, (tags.REPLACES, tags.SUBSTITUTE_FOR)))
+    ]
+    cost, most = 0.0, with_most_vms(fleet, moments)
+    for pool in most.pools:
+        own = (vm for vm in billed if pool_of(most, vm) is pool)
+        prices = sorted(SPOT_PRICE if vm.eviction_policy else REGULAR_PRICE for vm in own)
+        cost += sum(prices[: pool.replicas])
+    return cost
 
 
 def limits_of(fleet: Fleet, pool: Pool | None) -> Limits:

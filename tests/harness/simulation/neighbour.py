@@ -30,11 +30,13 @@ class Neighbour:
         self._world = world
         self._vms: set[str] = set()
         self._nics: set[str] = set()
+        self._sets: set[tuple[str, float]] = set()
 
     def add_things(self, ref: ScaleSetRef) -> None:
         """Tag the scale set, and give all VMs a tag and an extension, which may fail, and the NICs of slots a security group."""
         world, region = self._world, self._world.region.world
         world.events.store_set_tags(ref, {**world.checker.tags_of(ref), **TAGS})
+        self._sets.add((ref.name, region.sets[ref.id.lower()].created_at))
         has_failed = world.rng.random() < 0.5
         problem = Problem("VMExtensionProvisioningError", "No licence.", world.now)
         scanner = ExtensionRecord(
@@ -57,8 +59,12 @@ class Neighbour:
                 self._nics.add(nic)
 
     def losses(self) -> Iterator[str]:
-        """I44: what others have added to a VM or a NIC stays."""
+        """I44: what others have added to a scale set, a VM or a NIC stays."""
         region, checker = self._world.region.world, self._world.checker
+        for scale_set in region.sets.values():
+            was_tagged = (scale_set.ref.name, scale_set.created_at) in self._sets
+            if was_tagged and not TAGS.items() <= scale_set.tags.items():
+                yield f"the scale set {scale_set.ref.name} has lost the tag of the neighbour"
         for vm in region.vms:
             if vm.unique_id in self._vms and vm.name.lower() not in checker.without_extensions:
                 has_extension = any(found.name == EXTENSION for found in vm.extensions)

@@ -17,6 +17,7 @@ from controller.engine.system.clock import WallClock
 from tests.harness.simulation.bugs import (
     azure_adapter,
     execution,
+    features,
     lifecycle,
     old_rules,
     planning,
@@ -42,6 +43,7 @@ BUGS: Mapping[str, Bug] = {
     **serving_vms.BUGS,
     **wrong_assumptions.BUGS,
     **lifecycle.BUGS,
+    **features.BUGS,
     **old_rules.BUGS,
 }
 """All bugs by name. planted.tsv has the number of seeds that each needed."""
@@ -64,32 +66,20 @@ def planted(name: str) -> Iterator[Bug]:
 
 
 def detect(name: str, seed: int) -> Detection | None:
-    """Run a seed with a bug; None if there is no violation."""
+    """Run a seed with a bug; None if there is no violation that counts as finding it."""
     with planted(name) as bug:
-        try:
-            result = simulate(seed, bug.search.options_of(seed), bug.script)
-        except AssertionError as error:
-            # A run that ends with an error, such as a deadlock, has found the bug as well.
-            return Detection(seed, f"the run failed: {error!r}", repr(error.__cause__))
-    return (
-        None
-        if result.ok
-        else Detection(seed, str(result.record.violations[0]), failure_report(result))
-    )
+        result = simulate(seed, bug.search.options_of(seed), bug.script)
+    own = bug.own_violation(result.record.violations)
+    return Detection(seed, str(own), failure_report(result)) if own else None
 
 
 def hunt(name: str, seeds: Iterable[int]) -> Detection | None:
     """Return the first of these seeds that finds a bug and has no violation without it."""
     for seed in seeds:
         found = detect(name, seed)
-        is_its_own = found is not None and found.what.startswith(_prefixes(BUGS[name]))
-        if is_its_own and _passes_without_bug(BUGS[name], seed):
+        if found and _passes_without_bug(BUGS[name], seed):
             return found
     return None
-
-
-def _prefixes(bug: Bug) -> tuple[str, ...]:
-    return tuple(f"{invariant} " for invariant in bug.breaks) or ("",)
 
 
 def _passes_without_bug(bug: Bug, seed: int) -> bool:

@@ -44,9 +44,9 @@ def with_rows(table: str, found: Mapping[str, tuple[str, str]]) -> str:
 def _broke(what: str) -> str:
     if what.startswith("NOT FOUND"):
         return "nothing"
-    invariant, at, words = what.partition(" at ")
+    invariant, _, words = what.partition(" at ")
     mark = next((mark for piece, mark in _MARKS.items() if piece in words), "")
-    return f"{invariant}{mark}" if at else "the run failed"
+    return f"{invariant}{mark}"
 
 
 def main(files: Iterable[str]) -> None:

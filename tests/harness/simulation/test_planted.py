@@ -6,62 +6,18 @@ import inspect
 
 import pytest
 
-from controller.core.scaling import deletion_check
-from tests.harness.simulation.bugs import wrong_assumptions
+from controller.core.scaling import deletion_check, scaling
+from tests.harness.simulation.bugs.bug import Bug, apply_bug
+from tests.harness.simulation.bugs.scripts import quiet_options
 from tests.harness.simulation.planted import BUGS, hunt, planted
 from tests.harness.simulation.planted_table import TABLE, found_in, rows_of, with_rows
+from tests.harness.simulation.world import simulate
 from tests.harness.thorough import one_in
 
 FOUND_BY = {
-    "no-read-before-deletion": 20,
-    "lock-ignored-at-final-check": 40,
-    "locks-not-read": 0,
-    "unknown-locks-are-none": 0,
-    "short-list-used": 10,
-    "serials-not-reserved": 0,
-    "serials-resolved-early": 43,
-    "one-member-too-many": 0,
-    "batch-cut-short": 25,
-    "shard-lease-ignored": 0,
-    "no-intent-recorded": 0,
-    "approval-not-needed": 0,
-    "older-revision-accepted": 27,
-    "hot-loop": 0,
-    "retry-after-ignored": 0,
-    "stale-list-used-for-scale-in": 0,
-    "creations-do-not-wait": 4,
-    "late-requests-forgotten": 9,
-    "pending-serials-ignored": 1,
-    "times-kept-after-clock-change": 0,
-    "lease-not-checked": 4,
-    "tombstone-without-hold": 0,
-    "inferred-failures-unlimited": 0,
-    "audit-error-ignored": 1,
-    "first-zone-gets-all": 0,
-    "running-deleted-first": 56,
-    "all-zones-at-once": 0,
-    "one-invalid-freezes-all": 0,
-    "invalid-spec-not-frozen": 0,
-    "earlier-spec-frozen": 0,
-    "ready-before-running": 0,
-    "freeze-not-reported": 0,
-    "task-leak": 4,
-    "unanswered-deletion-forgotten": 0,
-    "old-observation-used": 0,
-    "orphans-never-deleted": 0,
-    "old-pool-deleted-first": 0,
-    "lost-pool-needs-no-approval": 0,
-    "switched-off-fleet-deleted": 0,
-    "floor-ignored": 0,
-    "one-substitute-for-two": 0,
-    "budget-ignored": 0,
-    "drain-skipped": 0,
-    "traffic-not-restored": 0,
-    "operation-repeated": 0,
-    "stopped-vm-replaced": 3,
-    "windows-ignored": 1,
-    "bake-time-never-ends": 0,
-    **dict.fromkeys(wrong_assumptions.BUGS, 0),
+    name: int(seeds) - 1
+    for name, (seeds, _) in rows_of(TABLE.read_text(encoding="utf-8")).items()
+    if seeds.isdigit()
 }
 """The seed that found each bug last."""
 
@@ -70,12 +26,20 @@ SEEDS_TRIED = 40
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", one_in(12, list(FOUND_BY), 12))
+@pytest.mark.parametrize("name", one_in(24, list(FOUND_BY), 2))
 def test_planted_bugs_are_found(name: str) -> None:
     """A planted bug is found by the seed that found it last, or by one of the first seeds."""
     found = hunt(name, [FOUND_BY[name], *range(SEEDS_TRIED)])
     assert found is not None, BUGS[name].description
     print(found.report)
+
+
+def test_crash_is_no_find() -> None:
+    """A patch that no longer fits the program breaks its run, and that does not count as finding a bug."""
+    with apply_bug(Bug("takes too few arguments", ((scaling, "_change", lambda: None),))) as bug:
+        violations = simulate(0, quiet_options(60.0)).record.violations
+    assert violations[0].invariant == "I19"
+    assert bug.own_violation(violations) is None
 
 
 def test_bug_is_removed_after_the_block() -> None:

@@ -14,6 +14,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from decimal import Decimal
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -21,7 +22,6 @@ from controller.core.acceptance.selector import parse_selector
 from controller.core.model.prices import PricedVm, Prices
 from controller.core.model.tags import HOLD
 from controller.core.model.waves import Policy, Wave
-from controller.core.requeue.schedule import next_pass
 from controller.engine.daemon import service, worker
 from controller.engine.lease.held_leases import LeaseTimes
 from controller.engine.metric_sources import sampler
@@ -37,7 +37,7 @@ from providers.simulated.world.rng import SeededRng
 from providers.simulated.world.scenario import Scenario
 from providers.simulated.world.world import World as RegionWorld
 from tests.harness.simulation import event_loop as virtual
-from tests.harness.simulation.bugs.bug import Bug, apply_bug
+from tests.harness.simulation.bugs.bug import Bug, Patch, apply_bug
 from tests.harness.simulation.controllers import Controllers
 from tests.harness.simulation.disruption_checks import DisruptionChecker
 from tests.harness.simulation.drawing import draw
@@ -48,6 +48,7 @@ from tests.harness.simulation.hooks import SimulatedHooks
 from tests.harness.simulation.invariants import outcomes
 from tests.harness.simulation.lasting import LastingConditions
 from tests.harness.simulation.machine import scratch
+from tests.harness.simulation.moments import REGULAR_PRICE, SPOT_PRICE
 from tests.harness.simulation.neighbour import Neighbour
 from tests.harness.simulation.old_set import create_old_set
 from tests.harness.simulation.options import Coordination, Fault, Options
@@ -86,7 +87,7 @@ _PRICES = Prices(
     {
         ("westeurope", PricedVm(size.lower(), priority, is_windows)): Decimal(price)
         for size in SIZES
-        for priority, price in ((Priority.REGULAR, "1"), (Priority.SPOT, "0.5"))
+        for priority, price in ((Priority.REGULAR, REGULAR_PRICE), (Priority.SPOT, SPOT_PRICE))
         for is_windows in (False, True)
     },
     "prices.json",
@@ -219,8 +220,10 @@ class World:
         idle = self.now - max(self.ending.began, *self.ending.changed_at.values())
         return max(self.options.pace * (1 + fraction / 4), min(idle / 4, _LONGEST_PAUSE))
 
-    def _next_pass(self, summary: PassSummary, resync: Resync, fraction: float) -> NextPass:
-        found = next_pass(summary, resync, fraction)
+    def _next_pass(
+        self, usual: Callable[..., NextPass], summary: PassSummary, resync: Resync, fraction: float
+    ) -> NextPass:
+        found = usual(summary, resync, fraction)
         return replace(found, seconds=max(found.seconds, self.least_pause(fraction)))
 
     @property
@@ -367,7 +370,9 @@ class World:
 
     async def run(self, script: Script | None = None) -> Result:
         """Run all phases. Daemons wake up less often than they would, to keep runs cheap."""
-        slower = [(worker, "next_pass", self._next_pass)]
+        # A planted bug may have replaced the function already.
+        next_pass = partial(self._next_pass, vars(worker)["next_pass"])
+        slower: list[Patch] = [(worker, "next_pass", next_pass)]
         if self.options.pace:
             slower += [(service, "CHECK_SECONDS", 120.0), (sampler, "INTERVAL_SECONDS", 80.0)]
         with apply_bug(Bug("daemons wake up less often", tuple(slower))):

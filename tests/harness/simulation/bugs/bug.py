@@ -4,21 +4,25 @@ from __future__ import annotations
 
 import inspect
 import itertools
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from controller.core import plan
 from controller.core.gate import rules
-from tests.harness.simulation.drawing import draw
-from tests.harness.simulation.options import Fault, Options
+from tests.harness.simulation.drawing import draw, events_of
+from tests.harness.simulation.options import Coordination, Event, Fault, Options
 from tests.harness.source_files import OWN_PACKAGES
 
 if TYPE_CHECKING:
+    from tests.harness.simulation.trace import Violation
     from tests.harness.simulation.world import Script
 
 _WORLDS_PER_SEED = 10_000
+INTERNAL_ERROR = "I19"
+_UNFINISHED = frozenset({"I18", "I20", "I37"})
+"""Almost any bug can keep a run from ending, so this says little about the check that should find it."""
 
 Patch: TypeAlias = tuple[Any, str, Any]
 """An object, the name of one of its attributes, and the value that replaces it."""
@@ -30,7 +34,7 @@ class Search:
 
     ``faults`` and ``overrides`` replace what the seed draws, within the range that can be drawn. ``exclusive``: no
     faults besides these. ``options`` replaces everything except the seed. These runs have neither features nor events.
-    ``where`` selects among the runs of ``make simulate`` instead.
+    ``where`` selects among the runs of ``make simulate`` instead, and ``events`` among those with exactly these events.
     """
 
     faults: Mapping[Fault, float] = field(default_factory=dict)
@@ -38,12 +42,15 @@ class Search:
     exclusive: bool = False
     options: Options | None = None
     where: Callable[[Options], bool] | None = None
+    events: frozenset[Event] = frozenset()
 
     def options_of(self, seed: int) -> Options:
         """Return the options for a seed."""
         if self.where is not None:
             first = seed if self is EVERY_RUN else seed * _WORLDS_PER_SEED
-            return next(filter(self.where, map(draw, itertools.count(first))))
+            later = itertools.count(first)
+            fitting = (one for one in later if not self.events or events_of(one) == self.events)
+            return next(filter(self.where, map(draw, fitting)))
         drawn = draw(seed, plain=True)
         if self.options is not None:
             return replace(self.options, seed=drawn.seed)
@@ -56,11 +63,28 @@ EVERY_RUN = Search(where=lambda _: True)
 """The runs of ``make simulate``, seed by seed."""
 
 
+def only(faults: Mapping[Fault, float], **overrides: Any) -> Search:
+    """Search in long runs of one daemon and one fleet, with many edits and no other faults than these."""
+    simple = {"coordination": Coordination.SOLE, "controllers": 1, "one_shots": False, "fleets": 1}
+    sizes = {"second_team": False, "seconds": 2400.0, "max_replicas": 5}
+    return Search({Fault.EDIT: 40.0, **faults}, simple | sizes | overrides, exclusive=True)
+
+
+def runs_with(*events: Event, having: str = "", replicas: int = 1) -> Search:
+    """Search in the random runs with exactly these events, a word in their features, and at least this many VMs."""
+
+    def fits(options: Options) -> bool:
+        return having in str(options.traits.words) and options.replicas >= replicas
+
+    return Search(where=fits, events=frozenset(events))
+
+
 @dataclass(frozen=True, slots=True)
 class Bug:
     """A bug: its description, the patches that cause it, and the runs in which it is searched.
 
-    With ``breaks``, only a violation of one of these invariants counts as finding it.
+    With ``breaks``, only a violation of one of these invariants counts as finding it. Without, any does except an internal
+    error and a run that does not end.
     """
 
     description: str
@@ -74,6 +98,21 @@ class Bug:
             module = inspect.getmodule(owner)
             if module is None or module.__name__.partition(".")[0] not in OWN_PACKAGES:
                 raise ValueError(f"{name}: a bug replaces a part of Evenkeel, not of a library")
+
+    def own_violation(self, violations: Sequence[Violation]) -> Violation | None:
+        """Return the first violation that shows this bug.
+
+        A patch that no longer fits causes an internal error, so a run with one shows only a bug that is meant to.
+        """
+        has_crashed = any(found.invariant == INTERNAL_ERROR for found in violations)
+        if has_crashed and INTERNAL_ERROR not in self.breaks:
+            return None
+        counted = self.breaks or {found.invariant for found in violations} - _UNFINISHED
+        return next((found for found in violations if found.invariant in counted), None)
+
+
+def nothing(*_: Any) -> None:
+    """Replace a function that finds an obstacle."""
 
 
 def in_phases(original: Callable[..., None], replacement: Callable[..., None]) -> Patch:

@@ -22,10 +22,11 @@ from controller.engine.execute import deletion, instance_requests, steps
 from controller.engine.execute.outcome import ExecutionContext, Progress
 from controller.engine.lease import held_leases, sharded_lease
 from controller.engine.middleware import lease_fence
+from controller.spec.values import DeletionMode
 from providers import clock_skew
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only
 from tests.harness.simulation.bugs.scripts import (
     annotation_changes,
     clock_changes_during_deletion,
@@ -163,10 +164,12 @@ BUGS: Mapping[str, Bug] = {
     "no-read-before-deletion": Bug(
         "VMs and locks are not read again before a deletion",
         ((deletion, "_observe_and_send", _no_observation_before_deletion),),
+        only({Fault.LOCK: 20.0}),
     ),
     "short-list-used": Bug(
         "VMs that are missing in the list count as deleted",
         _TRUST_LIST,
+        only({Fault.SHORT: 0.3, Fault.ZONE_MISSING: 0.3}),
     ),
     "half-list-used": Bug(
         "a list with half of the VMs counts as complete, also after a restart",
@@ -198,6 +201,7 @@ BUGS: Mapping[str, Bug] = {
     "serials-not-reserved": Bug(
         "serial numbers are used without being reserved in the tags of the scale set",
         ((steps, "reserve", _reserve_nothing),),
+        only({}),
     ),
     "batch-cut-short": Bug(
         "tags of the scale set are written during a batch deletion",
@@ -205,10 +209,12 @@ BUGS: Mapping[str, Bug] = {
             (steps, "batch_may_run", lambda *_: False),
             (pending_deletions, "STUCK_AFTER", timedelta(0)),
         ),
+        only({}, deletion=DeletionMode.BATCH, max_replicas=8),
     ),
     "tags-always-written": Bug(
         "the tags of the scale set are written in every pass",
         ((scale_set_tags, "after_pass", _write_tags_always),),
+        breaks=("I18", "I20"),
     ),
     "template-includes-revision": Bug(
         "an edit without effect makes every VM look outdated",
@@ -219,12 +225,12 @@ BUGS: Mapping[str, Bug] = {
     "orphans-never-deleted": Bug(
         "orphaned resources are never deleted",
         (in_phases(orphan_deletion.plan_cleanup, lambda *_: None),),
-        Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
+        only({Fault.ORPHANS: 4.0}),
     ),
     "orphans-only-marked": Bug(
         "orphaned resources are marked and never deleted",
         ((orphan_deletion, "_deletions_allowed", lambda *_: 0),),
-        Search({Fault.ORPHANS: 4.0, Fault.EDIT: 40.0}),
+        only({Fault.ORPHANS: 4.0}),
     ),
     # Clocks, leases and the lease check.
     "times-kept-after-clock-change": Bug(

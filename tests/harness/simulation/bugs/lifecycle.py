@@ -19,7 +19,14 @@ from controller.core.gate.ledger import Ledger
 from controller.core.model.tags import DISRUPTIONS
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, steps
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, without_rules
+from tests.harness.simulation.bugs.bug import (
+    Bug,
+    Search,
+    in_phases,
+    nothing,
+    runs_with,
+    without_rules,
+)
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.options import Event
 
@@ -29,25 +36,12 @@ if TYPE_CHECKING:
     from tests.harness.simulation.options import Options
 
 
-def _worlds(*events: Event, having: str = "", replicas: int = 1) -> Search:
-    """Search in the random runs with exactly these events, a word in their features, and at least this many VMs."""
-
-    def fits(options: Options) -> bool:
-        has_events = not events or set(events) == {event for _, event in options.events}
-        return has_events and having in str(options.traits.words) and options.replicas >= replicas
-
-    return Search(where=fits)
-
-
 def _deletes_two_at_once(options: Options) -> bool:
     update = options.traits.update or {}
     has_two = update.get("maxSurge") == 2 and not update["steps"]
-    is_rollout = [event for _, event in options.events] == [Event.GOOD_IMAGE]
-    return has_two and is_rollout and not options.traits.drain and options.replicas > 1
-
-
-def _nothing(*_: Any) -> None:
-    """Find no obstacle."""
+    return (
+        has_two and len(options.events) == 1 and not options.traits.drain and options.replicas > 1
+    )
 
 
 def _counts_nothing(ledger: Ledger, proposal: Any) -> Ledger:
@@ -71,14 +65,14 @@ def _with_time_of_pass(context: Any, draft: Any) -> None:
 
 _substituted = marking.substituted
 _draining = drain.draining
-_ROLLOUTS = _worlds(Event.GOOD_IMAGE, replicas=3)
-_DRAINS = _worlds(Event.GOOD_IMAGE, having="drain")
+_ROLLOUTS = runs_with(Event.GOOD_IMAGE, replicas=3)
+_DRAINS = runs_with(Event.GOOD_IMAGE, having="drain")
 
 BUGS: Mapping[str, Bug] = {
     "floor-ignored": Bug(
         "a marked VM is taken out of service before its substitute serves",
-        ((floor, "shortage", _nothing), NO_GUARD),
-        _worlds(Event.BAD_IMAGE, having="'maxUnavailable': 0"),
+        ((floor, "shortage", nothing), NO_GUARD),
+        runs_with(Event.BAD_IMAGE, having="'maxUnavailable': 0"),
     ),
     "surge-unlimited": Bug(
         "every marked VM gets a substitute, whatever maxSurge says",
@@ -92,7 +86,7 @@ BUGS: Mapping[str, Bug] = {
             ),
             NO_GUARD,
         ),
-        _worlds(Event.GOOD_IMAGE, having="'maxUnavailable': 1", replicas=3),
+        runs_with(Event.GOOD_IMAGE, having="'maxUnavailable': 1", replicas=3),
     ),
     "one-substitute-for-two": Bug(
         "two marked VMs get one substitute, and it counts for both",
@@ -101,22 +95,23 @@ BUGS: Mapping[str, Bug] = {
             (Ledger, "after", _counts_nothing),
             NO_GUARD,
         ),
-        Search(where=_deletes_two_at_once),
+        Search(where=_deletes_two_at_once, events=frozenset({Event.GOOD_IMAGE})),
+        breaks=("I27", "I28"),
     ),
     "young-vms-expire": Bug(
         "every VM is replaced as expired, whatever its age",
         ((outdated, "expires_at", lambda member, _: member.instance.created_at),),
-        _worlds(having="expireAfterDays"),
+        runs_with(having="expireAfterDays"),
     ),
     "budget-ignored": Bug(
         "any number of VMs is marked at a time",
-        ((remaining_budget.RemainingBudget, "_in_budget", _nothing), NO_GUARD),
-        _worlds(Event.GOOD_DATA, replicas=3),
+        ((remaining_budget.RemainingBudget, "_in_budget", nothing), NO_GUARD),
+        runs_with(Event.GOOD_DATA, replicas=3),
     ),
     "zones-disrupted-together": Bug(
         "VMs in several zones are taken out of service at a time",
         (without_rules(rules._one_domain), NO_GUARD),
-        _worlds(Event.GOOD_IMAGE, having="drain", replicas=3),
+        runs_with(Event.GOOD_IMAGE, having="drain", replicas=3),
     ),
     "drain-skipped": Bug(
         "VMs are deleted without a drain",
@@ -131,34 +126,35 @@ BUGS: Mapping[str, Bug] = {
     "traffic-not-restored": Bug(
         "a VM that has been restarted stays out of its load balancer",
         ((drain, "restoring", lambda *_: drain.DrainState()),),
-        _worlds(Event.RESTART, having="drain", replicas=2),
+        runs_with(Event.RESTART, having="drain", replicas=2),
     ),
     "operation-repeated": Bug(
         "the record of how far an operation is, is never read",
         ((operations, "read_operations", lambda _: {}),),
-        _worlds(Event.OPERATION),
+        runs_with(Event.OPERATION),
     ),
     "stopped-vm-replaced": Bug(
         "a VM that a person has stopped is treated like any other",
-        ((disruption_blockers, "switched_off", _nothing), NO_GUARD),
-        _worlds(Event.GOOD_IMAGE, Event.DEALLOCATE),
+        ((disruption_blockers, "switched_off", nothing), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, Event.DEALLOCATE),
     ),
     "windows-ignored": Bug(
         "VMs are replaced while the windows are closed",
         ((causes, "_in_window", lambda _, one: one),),
-        _worlds(Event.GOOD_IMAGE, having="windows"),
+        runs_with(Event.GOOD_IMAGE, having="windows"),
     ),
     "bake-time-never-ends": Bug(
-        "a rollout waits in its first step for ever", ((steps, "baked_at", _nothing),), _ROLLOUTS
+        "a rollout waits in its first step for ever", ((steps, "baked_at", nothing),), _ROLLOUTS
     ),
     "failures-not-counted": Bug(
         "a bad template is never rolled back",
         ((failures, "after_failures", lambda _context, _pool, progress: progress),),
-        _worlds(Event.BAD_IMAGE),
+        runs_with(Event.BAD_IMAGE),
     ),
     "records-rewritten": Bug(
         "each pass writes a record of the scale set again",
         (in_phases(record_updates.update_records, _with_time_of_pass),),
         _ROLLOUTS,
+        breaks=("I20", "I21"),
     ),
 }

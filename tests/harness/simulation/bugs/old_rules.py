@@ -12,7 +12,7 @@ from controller.core.gate import successor
 from controller.core.gate.promises import Promises
 from controller.core.migration import share
 from controller.core.protection import approvals
-from tests.harness.simulation.bugs.bug import EVERY_RUN, Bug
+from tests.harness.simulation.bugs.bug import EVERY_RUN, Bug, nothing
 from tests.harness.simulation.bugs.planning import NO_GUARD
 
 if TYPE_CHECKING:
@@ -20,10 +20,6 @@ if TYPE_CHECKING:
 
 _requested_removal, _judge = approvals.requested_removal, edits.judge
 _IDLE_IN_A_PASS = 4
-
-
-def _nothing(*_: Any) -> None:
-    """Find no obstacle."""
 
 
 def _removal_of_one_pass(context: Any) -> int:
@@ -40,8 +36,8 @@ BUGS: Mapping[str, Bug] = {
     "successor-not-checked": Bug(
         "for a size without quota, serving VMs are deleted and created again with the old size, without end",
         (
-            (successor, "obstacle", _nothing),
-            (successor, "obstacle_to_marking", _nothing),
+            (successor, "obstacle", nothing),
+            (successor, "obstacle_to_marking", nothing),
             (progress, "with_waits", lambda _context, candidates: candidates),
             NO_GUARD,
         ),
@@ -52,14 +48,11 @@ BUGS: Mapping[str, Bug] = {
         "the repair of a dead VM waits for the budget of a rollout, which waits for that VM",
         ((RemainingBudget, "_is_down", lambda *_: False),),
         EVERY_RUN,
-        breaks=(
-            "I20",
-            "I37",
-        ),
+        breaks=("I20", "I37"),
     ),
     "successor-in-any-zone": Bug(
         "while a zone is full, a rollout moves its VMs to other zones",
-        ((Promises, "broken_by_move", _nothing), NO_GUARD),
+        ((Promises, "broken_by_move", nothing), NO_GUARD),
         EVERY_RUN,
         breaks=("I39",),
     ),

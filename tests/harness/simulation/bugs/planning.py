@@ -17,7 +17,7 @@ from controller.core.protection import approvals, deletion_blockers, limits, loc
 from controller.core.scaling import creation_room, deletion_check, scaling, victim_order
 from controller.core.scaling.creation_room import CreationBatch
 from controller.core.scaling.deletion_check import ConfirmedVictims
-from tests.harness.simulation.bugs.bug import Bug, Patch, Search
+from tests.harness.simulation.bugs.bug import Bug, Patch, Search, only
 from tests.harness.simulation.bugs.scripts import (
     creations_hang,
     creations_hang_during_errors,
@@ -101,30 +101,21 @@ def _delete_from_first_zones(
     return tuple(cells[:units])
 
 
-_LOCKS = Search(
-    {Fault.LOCK: 20.0, Fault.EDIT: 40.0, Fault.EVICTION: 5.0}, {"max_replicas": 5, "list_lag": 0.0}
-)
+_LOCKS = only({Fault.LOCK: 20.0}, list_lag=0.0)
 _HOLDS = Search({Fault.HOLD: 10.0, Fault.EDIT: 40.0}, {"max_replicas": 5})
-_STALE = Search(
-    {Fault.STALE: 0.5, Fault.FOREIGN_EDIT: 8.0, Fault.EVICTION: 6.0, Fault.EDIT: 40.0},
-    {"list_lag": 60.0, "max_replicas": 8, "traits": Traits(spot="Deallocate"), "seconds": 2400.0},
-    exclusive=True,
+_STALE = only(
+    {Fault.STALE: 0.5, Fault.FOREIGN_EDIT: 8.0, Fault.EVICTION: 6.0},
+    list_lag=60.0,
+    max_replicas=8,
+    traits=Traits(spot="Delete"),
 )
-_LATE = Search(
-    {Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2, Fault.EDIT: 40.0},
-    {"max_replicas": 5, "seconds": 2400.0, "resync": 60.0},
-    exclusive=True,
-)
+_LATE = only({Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2}, resync=60.0)
 _SPOT = Search(
     {Fault.EVICTION: 6.0, Fault.TRANSIENT: 0.2, Fault.LOST_BEFORE: 0.2, Fault.LOCK: 20.0},
     {"traits": Traits(spot="Deallocate"), "seconds": 2400.0},
     exclusive=True,
 )
-_UNHEALTHY = Search(
-    {Fault.FOREIGN_EDIT: 8.0, Fault.EDIT: 40.0},
-    {"max_replicas": 8, "seconds": 2400.0},
-    exclusive=True,
-)
+_UNHEALTHY = only({Fault.FOREIGN_EDIT: 8.0, Fault.SWITCHED_OFF: 4.0}, max_replicas=8)
 LARGE = Search({Fault.EDIT: 40.0}, {"max_replicas": 16, "seconds": 2400.0}, exclusive=True)
 """Large fleets, whose scale-in needs an approval."""
 _EDITS = Search({Fault.EDIT: 40.0}, {"max_replicas": 8}, exclusive=True)
@@ -196,6 +187,7 @@ BUGS: Mapping[str, Bug] = {
                 lambda _fleet, _plan, _fresh, names, _now: ConfirmedVictims(tuple(names), {}),
             ),
         ),
+        only({Fault.LOCK: 20.0, Fault.LOCKS_HIDDEN: 0.3}),
     ),
     "locks-not-read": Bug(
         "locks are ignored when VMs are chosen for deletion",
@@ -209,6 +201,7 @@ BUGS: Mapping[str, Bug] = {
     "unknown-locks-are-none": Bug(
         "locks that could not be read count as missing",
         ((deletion_blockers, "find_deletion_blockers", _blockers_with_unknown_as_none),),
+        only({Fault.LOCKS_HIDDEN: 0.3}),
     ),
     "lock-on-a-disk-ignored": Bug(
         "a lock on a NIC or disk does not protect its VM",
@@ -295,5 +288,6 @@ BUGS: Mapping[str, Bug] = {
     "serials-from-list": Bug(
         "the next serial number is taken from the list instead of the tags of the scale set",
         ((serials, "_current_serials", _highest_seen),),
+        only({}),
     ),
 }

@@ -18,7 +18,7 @@ from controller.core.model.steps import Delete, Victim
 from controller.core.scaling import deletion_check
 from controller.core.status import conditions, status
 from controller.engine.daemon import worker
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     earlier_replicas_restored,
@@ -122,6 +122,7 @@ BUGS: Mapping[str, Bug] = {
         ((claims, "_accepted_content", _freeze_earlier_specs),),
         Search(options=quiet_options()),
         earlier_replicas_restored,
+        breaks=("I18",),
     ),
     "ready-before-running": Bug(
         "a fleet is reported as ready before its VMs run",
@@ -138,6 +139,7 @@ BUGS: Mapping[str, Bug] = {
     "task-leak": Bug(
         "each pass leaves a task that never ends",
         ((worker, "_schedule_next", _leak_task),),
+        only({}),
     ),
 }
 """Bugs by name."""

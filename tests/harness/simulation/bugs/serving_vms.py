@@ -70,7 +70,9 @@ async def pool_is_lost(world: World) -> None:
 
 async def switched_off_for_the_night(world: World) -> None:
     """A person deallocates all VMs of a Spot fleet, and starts them again."""
-    world.desired["web"] = replace(world.desired["web"], replicas=6, spot="Deallocate")
+    desired = world.desired["web"]
+    traits = replace(desired.traits, spot="Deallocate")
+    world.desired["web"] = replace(desired, replicas=6, traits=traits)
     commit(
         world,
         lambda text: text.replace(b"baseRegular: 1", b"baseRegular: 0").replace(

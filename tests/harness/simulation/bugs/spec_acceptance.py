@@ -20,7 +20,7 @@ from controller.sources.base import SourceReadError, parse_revision
 from controller.spec import compile as compiling
 from controller.spec import resolve as resolving
 from controller.spec.values import DeletionPolicy
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases
+from tests.harness.simulation.bugs.bug import INTERNAL_ERROR, Bug, Search, in_phases, only
 from tests.harness.simulation.bugs.planning import LARGE, NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     CRASHING,
@@ -157,6 +157,7 @@ BUGS: Mapping[str, Bug] = {
     "older-revision-accepted": Bug(
         "an older revision counts as a newer one",
         ((spec_watcher, "source_content", lambda found, _: _TO_READING(found, None)),),
+        only({Fault.REVERTED: 4.0}),
     ),
     "old-commit-used": Bug(
         "an old commit is used after a forced push",
@@ -260,6 +261,7 @@ BUGS: Mapping[str, Bug] = {
         ),
         Search(options=quiet_options(fleets=2)),
         spec_crashes_reader,
+        breaks=(INTERNAL_ERROR,),
     ),
     "reader-crash-stops-daemon": Bug(
         "the reader crashes on one file, and the daemon stops",
@@ -270,5 +272,6 @@ BUGS: Mapping[str, Bug] = {
         ),
         Search(options=quiet_options(fleets=2)),
         spec_crashes_reader,
+        breaks=(INTERNAL_ERROR,),
     ),
 }

@@ -160,6 +160,7 @@ BUGS: Mapping[str, Bug] = {
         ((existing_set, "_placement", lambda wanted, _: wanted), NO_GUARD),
         _SMALL,
         placement_is_lost,
+        breaks=("I20",),
     ),
     "instance-protection-ignored": Bug(
         "Azure's instance protection is not read",
@@ -172,6 +173,7 @@ BUGS: Mapping[str, Bug] = {
         ((unavailable_offerings, "_scope", _whole_region_for_a_day),),
         _SMALL,
         one_zone_is_full,
+        breaks=("I20",),
     ),
     "failed-creations-without-backoff": Bug(
         "creations that fail after Azure accepted them are repeated at once",

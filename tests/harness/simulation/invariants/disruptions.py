@@ -359,5 +359,6 @@ CHECKS = (
     ("I30", drained_first),
     ("I34", begins_in_window),
     ("I40", features.jobs_are_not_ended),
+    ("I10", features.highest_slots_are_emptied),
     ("I4", features.kept_vms_stay),
 )

@@ -9,10 +9,11 @@ from controller.spec.values import Action
 from providers.base import InstanceRequest
 from providers.migration import OldVmAction, OldVmChange
 from providers.simulated.world import attachments
-from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.moments import (
-    first_name,
+    SPOT_PRICE,
+    least_cost,
     limits_of,
+    slot_number,
     version_in,
     version_of,
     with_most_vms,
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.moments import Moment
 
 _MAY_END_JOBS = frozenset({"Unhealthy", "Failed", "Tombstone", "PoolRemoved"})
-_UNBILLED = frozenset({Phase.DEALLOCATING, Phase.DEALLOCATED, Phase.CREATE_FAILED})
 
 
 def jobs_are_not_ended(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
@@ -48,6 +48,14 @@ def kept_vms_stay(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         yield f"{one}: it keeps its disks"
     if one.reason == "QuarantineEnded" and roles == [None] * len(roles):
         yield f"{one}: it is not in quarantine"
+
+
+def highest_slots_are_emptied(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I10: with ``identity``, a scale-in deletes only the VMs of slots above the count of their pool."""
+    slot = slot_number(one.vm)
+    is_scale_in = one.action is Action.REPLACE and one.reason == "ScaleIn"
+    if is_scale_in and 0 < slot <= one.pool.replicas:
+        yield f"{one}: it has slot {slot} of {one.pool.replicas}"
 
 
 def slots_keep_their_data(
@@ -86,28 +94,15 @@ def old_vms_stay_until_replaced(
 def cost_limit_is_kept(
     truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
 ) -> Iterator[str]:
-    """I42: a fleet does not grow beyond its cost limit. Each VM costs at least half as much as a Regular one."""
+    """I42: a fleet does not grow beyond its cost limit."""
     limit, intent = fleet.limits.max_hourly_cost, change.intent
     if limit is None or change.verb != "create" or intent is None:
         return
     if intent.reasons[change.names[0]] not in {"ScaleOut", "WarmPool"}:
         return
-    # A VM and the one that stands in for it count once.
     first, last = moments[0], moments[-1]
-    billed = [
-        vm
-        for name, vm in last.vms.items()
-        if name in first.vms and name != change.names[0] and vm.life.phase not in _UNBILLED
-        if not {vm.tags.get(tags.REPLACES), vm.tags.get(tags.SUBSTITUTE_FOR)} & first.vms.keys()
-        if name not in first.disruption_records
-    ]
-    cost = 0.5
-    for pool in with_most_vms(fleet, moments).pools:
-        # So do the VMs of a pool and those of another that takes its place.
-        own = (
-            vm for vm in billed if first_name(pool.name) == first_name(vm.tags.get(tags.POOL, ""))
-        )
-        cost += sum(sorted(0.5 if vm.eviction_policy else 1 for vm in own)[: pool.replicas])
+    others = (first.vms.keys() & last.vms.keys()) - {*change.names, *first.disruption_records}
+    cost = SPOT_PRICE + least_cost(fleet, moments, [last.vms[name] for name in others])
     if cost > max(limit, truth.most_billed.get(change.ref.name, 0)):
         yield f"{change.names[0]} raises the cost to at least {cost}, and the limit is {limit}"
 

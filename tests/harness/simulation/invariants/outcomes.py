@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 from functools import cached_property
+from math import inf
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.operations_record import parse_operations
@@ -18,6 +19,7 @@ from controller.spec.values import Action
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.moments import (
+    least_cost,
     pool_of,
     recorded_count,
     version_in,
@@ -76,6 +78,17 @@ class Situation:
         drained = {name for name in asked & records.keys() if records[name].is_by_person}
         stopped = checker.stopped.keys() & now.vms.keys()
         return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
+
+    @cached_property
+    def outdated(self) -> set[str]:
+        """The members that a rollout has to change."""
+        return {
+            name
+            for pool in self.fleet.pools
+            for name, vm in self.members_of(pool).items()
+            if self.fleet.update.is_given and name not in self.world.checker.adopted
+            if version_of(vm) != version_in(pool)
+        }
 
     @property
     def lacks_vms(self) -> bool:
@@ -147,13 +160,38 @@ def _has_unfinished_operation(now: Moment) -> bool:
     return False
 
 
+def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
+    """I31, I36: the differences that no obstacle explains, whatever the fleet reports."""
+    now = it.now
+    for name in sorted((now.members.keys() & now.proven & now.drained) - it.left_by_people):
+        yield "I31", f"{name} works and gets no traffic"
+    for pool in it.fleet.pools:
+        if _must_be_rolled_back(it, pool):
+            yield "I36", f"the rollout of {version_in(pool)} goes on, although its VMs do not work"
+
+
+def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
+    """Whether a rollout is trying a bad template on a VM, and nothing else could explain that the VM does not work."""
+    world, progress, members = it.world, it.now.rollout(pool), it.members_of(pool)
+    if progress is None or progress.state is not State.ROLLING or progress.pause:
+        return False
+    trying = members.keys() - it.outdated - world.checker.adopted
+    is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
+    is_tried = any(
+        members[name].life.phase is Phase.RUNNING
+        for name in trying - world.checker.without_extensions
+    )
+    has_way_back = progress.good != progress.target and not world.may_lack_templates
+    others_work = it.now.members.keys() - trying <= it.now.proven
+    return is_bad and is_tried and has_way_back and others_work and not it.lost_records
+
+
 def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
     if not it.fleet.update.is_given:
         return
     members, progress = it.members_of(pool), it.now.rollout(pool)
-    for name in sorted(members.keys() - it.world.checker.adopted):
-        if version_of(members[name]) != version_in(pool):
-            yield f"{name} runs {version_of(members[name])}"
+    for name in sorted(members.keys() & it.outdated):
+        yield f"{name} runs {version_of(members[name])}"
     can_be_proven = bool(members.keys() - it.world.checker.adopted)
     if progress and progress.state is State.ROLLING and can_be_proven:
         yield f"the rollout has not ended: {progress.text}"
@@ -259,20 +297,27 @@ def true_stall(it: Situation, reports: Iterable[PassReport]) -> str:
 
 
 def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
-    """Return how people have stopped the work on a fleet. It need not be stalled then, but is ready only if it matches its spec."""
+    """Return how people have stopped the work on a fleet. It need not be stalled then, but is ready only if it matches its spec.
+
+    None of these keeps missing VMs from being created.
+    """
+    is_short = any(len(it.members_of(pool)) < fewest for pool, fewest, _ in it.ranges)
     rollouts = [progress for pool in it.fleet.pools if (progress := it.now.rollout(pool))]
     happened, left = it.world.events.happened, it.left_by_people
-    for report in reports:
+    unfinished = it.outdated | (it.now.members.keys() - it.now.proven)
+    for report in () if is_short else reports:
         assert report.plan is not None
         if condition(report, "Ready").status is ConditionStatus.TRUE and any(differences(it)):
             continue
-        if _is_locked(it) and condition(report, "Locked").status is ConditionStatus.TRUE:
+        # Expiry and the like can wait for the end of a lock. Other work that it stops is ``Stalled``.
+        is_locked = _is_locked(it) and condition(report, "Locked").status is ConditionStatus.TRUE
+        if is_locked and not any(differences(it)):
             return "Locked"
         if Event.PAUSE in happened and any(found.pause is Pause.ASKED for found in rollouts):
             return "Paused"
         if Event.UNDO in happened and any(found.is_undone for found in rollouts):
             return "Undone"
-        if left and not _work_on_others(report.plan, left):
+        if left and unfinished <= left and not _work_on_others(report.plan, left):
             return "StoppedByPerson"
         # An edit is known as one only by the record of the previous template: docs/rollouts.md, "Commands".
         is_forgotten = any(found.state is State.IDLE for found in rollouts) and it.lost_records
@@ -294,7 +339,9 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
     for report in reports:
         assert report.plan is not None
         ready = condition(report, "Ready")
-        is_ready = ready.status is ConditionStatus.TRUE or ready.reason in _NEVER_CHANGED
+        is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
+        is_ready = ready.status is ConditionStatus.TRUE and not is_stalled
+        is_ready |= ready.reason in _NEVER_CHANGED
         if is_withheld or not is_ready or goes_on(report.plan) or _work_on_others(report.plan, ()):
             return False
     return True
@@ -344,6 +391,17 @@ def few_creations(it: Situation, since: float) -> Iterator[str]:
     most = places * (2 + len(it.fleet.operations) + has_maintenance) + 2
     if len(new) > most:
         yield f"{len(new)} new VMs for {places} places: {new}"
+
+
+def costs_are_within_limit(it: Situation) -> Iterator[str]:
+    """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size."""
+    limits = [spec.limits.max_hourly_cost for spec in it.world.specs_of(it.fleet.ref)]
+    highest = max(inf if limit is None else float(limit) for limit in limits)
+    checker = it.world.checker
+    own = [vm for name, vm in it.now.members.items() if name.lower() not in checker.by_people]
+    cost = least_cost(it.fleet, [it.now], own)
+    if cost > highest and it.fleet.quorum is None:
+        yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
 
 def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:

@@ -77,18 +77,14 @@ def ready_matches_observation(
     ]
     present = absent.count(False)
     # A VM that is starting or has no power state is not replaced, but it does not count as Ready.
-    unclear = any(
-        phase is Phase.RUNNING and one.instance.power_state is not PowerState.RUNNING
+    has_probe = truth.world.options.traits.health
+    unclear = {
+        one.name
         for one, phase in zip(seen.owned, phases, strict=True)
-    )
-    probed = (
-        one.instance for one in seen.owned if truth.world.options.traits.health and not one.adopted
-    )
-    unclear |= any(
-        vm.health is not Health.HEALTHY
-        for vm in probed
-        if classify(vm, seen.observed_at) is Phase.RUNNING
-    )
+        if phase is Phase.RUNNING
+        if one.instance.power_state is not PowerState.RUNNING
+        or (has_probe and not one.adopted and one.instance.health is not Health.HEALTHY)
+    }
     waits = plan.creating or plan.deleting or plan.installing or plan.obstacles
     waits = waits or plan.scale_set_deleting
     # Orphaned resources are deleted while the fleet is ready.
@@ -110,7 +106,8 @@ def ready_matches_observation(
     has_records = seen.scale_set and LEAVING in seen.scale_set.tags
     if _has_lifecycle_work(plan) or has_records or has_own_count or has_other_sources:
         # Such work may keep a fleet from being ready although all VMs run. With a substitute, one more may exist.
-        serving = running - sum(one.stage in _OUT_OF_SERVICE for one in plan.disruptions)
+        taken = {one.instance for one in plan.disruptions if one.stage in _OUT_OF_SERVICE}
+        serving = running - len(taken | unclear)
         is_outstanding = any(step.reason not in _WHILE_READY for step in steps)
         is_outstanding |= any(one.is_outstanding for one in plan.disruptions)
         if ready is ConditionStatus.TRUE and (serving < wanted or is_outstanding):

@@ -1,0 +1,95 @@
+"""Bugs in workers, slots, migrations, cost limits and waves, and towards what others have added."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from controller.core.cost import affordable
+from controller.core.cost.allowance import Allowance
+from controller.core.disruption import drain
+from controller.core.gate.old_set import OldSetGate
+from controller.core.rollout import wave_turn
+from controller.core.stateful import documents, scaling
+from controller.engine.execute import scale_set_writes
+from tests.harness.simulation.bugs.bug import Bug, nothing, runs_with
+from tests.harness.simulation.bugs.planning import NO_GUARD
+from tests.harness.simulation.options import Event
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_attachment, _write_tags = documents._attachment, scale_set_writes._write_tags
+_above_replicas = scaling._above_replicas
+
+
+def _deleted_with_vm(wanted: Any, disk_id: str) -> Any:
+    return _attachment(wanted, disk_id) | {"deleteOption": "Delete"}
+
+
+def _lowest_slots(context: Any, pool: Any, members: Any) -> Any:
+    every = _above_replicas(context, pool.limited_to(0), members)
+    every.sort(key=lambda found: found[0])
+    return every[: len(_above_replicas(context, pool, members))]
+
+
+async def _write_own_tags(work: Any, scale_set: Any, wanted: Mapping[str, str]) -> Any:
+    own = {name: value for name, value in wanted.items() if name.startswith("evenkeel")}
+    return await _write_tags(work, scale_set, own)
+
+
+_NO_COST_LIMIT = (
+    (affordable, "with_affordable_counts", lambda context: context),
+    (Allowance, "refusal", nothing),
+    NO_GUARD,
+)
+
+BUGS: Mapping[str, Bug] = {
+    "jobs-ignored": Bug(
+        "a worker is replaced while it has a job",
+        ((drain, "must_be_idle", lambda *_: False), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, having="workers", replicas=3),
+        breaks=("I40",),
+    ),
+    "slot-disks-deleted-with-vm": Bug(
+        "the disks of a slot are attached so that Azure deletes them with the VM",
+        ((documents, "_attachment", _deleted_with_vm),),
+        runs_with(having="slots"),
+        breaks=("I41",),
+    ),
+    "lowest-slots-emptied": Bug(
+        "a scale-in empties the lowest slots",
+        ((scaling, "_above_replicas", _lowest_slots), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, Event.SCALE, having="slots", replicas=3),
+        breaks=("I10",),
+    ),
+    "cost-limit-ignored": Bug(
+        "a new fleet gets all its VMs, whatever they cost",
+        _NO_COST_LIMIT,
+        runs_with(Event.GOOD_IMAGE, having="cost = -1", replicas=3),
+        breaks=("I42",),
+    ),
+    "cost-limit-ignored-by-autoscaler": Bug(
+        "a fleet grows with its load, whatever that costs",
+        _NO_COST_LIMIT,
+        runs_with(Event.LOAD, having="cost = 0"),
+        breaks=("I42",),
+    ),
+    "waves-ignored": Bug(
+        "a rollout does not wait for the earlier wave",
+        ((wave_turn, "_obstacle", lambda *_: (None, None)),),
+        runs_with(Event.BAD_IMAGE, having="waves"),
+        breaks=("I43",),
+    ),
+    "foreign-tags-dropped": Bug(
+        "an update of the scale set keeps only the tags of Evenkeel",
+        ((scale_set_writes, "_write_tags", _write_own_tags),),
+        runs_with(Event.GOOD_IMAGE, Event.NEIGHBOUR),
+        breaks=("I44",),
+    ),
+    "old-vms-go-first": Bug(
+        "a migration switches old VMs off before new ones serve",
+        ((OldSetGate, "admit", lambda *_: True), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, Event.NO_HEALTH_REPORT, having="migration", replicas=3),
+        breaks=("I27",),
+    ),
+}
