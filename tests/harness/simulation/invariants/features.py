@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
+from controller.core.model.reasons import Reason
 from controller.spec.values import Action
 from providers.base import InstanceRequest
 from providers.migration import OldVmAction, OldVmChange
@@ -155,7 +156,9 @@ def large_edits_are_approved(
 
 def _in_place(moment: Moment) -> int:
     """Count the working VMs that are in nobody else's place. A new VM of a migration is in that of an old one."""
-    own = moment.proven - moment.roles.keys() - moment.disruption_records.keys()
+    records = moment.disruption_records.items()
+    replaced = {name for name, record in records if record.reason is not Reason.SCALE_IN}
+    own = moment.proven - moment.roles.keys() - replaced
     return max(len(own), sum(moment.old_vms.values()))
 
 

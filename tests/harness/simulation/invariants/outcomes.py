@@ -163,7 +163,10 @@ def _has_unfinished_operation(now: Moment) -> bool:
 def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
     """I31, I36: the differences that no obstacle explains, whatever the fleet reports."""
     now = it.now
-    for name in sorted((now.members.keys() & now.proven & now.drained) - it.left_by_people):
+    # A drained VM that the spec does not want may wait for the approval of a later edit.
+    records = now.disruption_records.items() if it.has_surplus else ()
+    excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
+    for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
     for pool in it.fleet.pools:
         if _must_be_rolled_back(it, pool):
