@@ -20,6 +20,7 @@ from tests.harness.simulation.moments import (
     with_most_vms,
 )
 from tests.harness.simulation.process import PROCESS
+from tests.harness.simulation.spec_text import SCARCE_FAMILY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -196,6 +197,19 @@ def one_victim_for_one_reason(truth: DisruptionChecker, one: Disruption) -> Iter
             yield f"{one}: only {sorted(left)} are left of {limits.wanted}"
 
 
+def successor_has_quota(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I38: no VM that works is deleted for a size without quota. Its place would stay empty, or get the old size again."""
+    world, rollouts = truth.world, [moment.rollout(one.pool) for moment in one.moments]
+    is_rolling = all(found and found.state is State.ROLLING for found in rollouts)
+    # Spot VMs have a quota of their own.
+    lacks_quota = SCARCE_FAMILY in world.lasting.quotas and not world.options.traits.spot
+    is_for_size = is_rolling and lacks_quota and version_in(one.pool).has_scarce_size
+    if is_for_size and one.action is Action.REPLACE and one.reason == "Drifted" and one.was_healthy:
+        others = one.others(one.pool, lambda moment: frozenset(moment.vms))
+        if len(others) < one.pool.replicas:
+            yield f"{one}: its successor has no quota, and only {sorted(others)} are left"
+
+
 def _stays(truth: DisruptionChecker, name: str) -> bool:
     return name not in truth.deletions_requested
 
@@ -354,6 +368,7 @@ CHECKS = (
     ("I33", stopped_vms_are_left_alone),
     ("I28", one_victim_for_one_reason),
     ("I27", floor_is_kept),
+    ("I38", successor_has_quota),
     ("I29", budget_is_kept),
     ("I11", one_zone_at_a_time),
     ("I30", drained_first),
