@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale import edits
-from controller.core.disruption import progress
+from controller.core.disruption import marking, progress
 from controller.core.disruption.remaining_budget import RemainingBudget
 from controller.core.gate import successor
 from controller.core.gate.promises import Promises
@@ -46,7 +46,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "pools-wait-for-each-other": Bug(
         "the repair of a dead VM waits for the budget of a rollout, which waits for that VM",
-        ((RemainingBudget, "_is_down", lambda *_: False),),
+        ((RemainingBudget, "_is_down", lambda *_: False), (marking, "state_rank", lambda *_: 0)),
         EVERY_RUN,
         breaks=("I20", "I37"),
     ),
