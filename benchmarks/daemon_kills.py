@@ -34,10 +34,8 @@ FLEETS = ("ada", "bob", "cyd", "dan", "eve")
 MIN_REPLICAS, MAX_REPLICAS = 6, 9
 SEED = 20261125
 MAX_UPTIME_SECONDS = 3.0
-_LIST = (
-    f"/subscriptions/{SUBSCRIPTION}/resourceGroups/many-rg/providers/Microsoft.Compute/virtualMachines"
-    "?api-version=2024-07-01"
-)
+_LIST = f"/subscriptions/{SUBSCRIPTION}/providers/Microsoft.Compute/virtualMachines?api-version=2024-07-01"
+"""That of the subscription, because the resource group does not exist before the first fleet."""
 
 
 @dataclass
@@ -71,7 +69,7 @@ class Watcher:
         )
 
     def vms(self) -> list[dict[str, Any]]:
-        """Return all VMs of the resource group."""
+        """Return all VMs."""
         found: list[dict[str, Any]] = []
         link = self.url + _LIST
         while link:

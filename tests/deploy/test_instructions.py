@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
+import urllib.request
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +21,7 @@ from tests.deploy.bare_system import (
     variables,
 )
 from tests.deploy.kustomize import render
+from tests.harness.builders import SUBSCRIPTION
 from tests.harness.fakes.azurite import ACCOUNT, KEY, running_azurite
 from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
@@ -63,6 +65,17 @@ def test_systemd(system: BareSystem, azure: str) -> None:
         assert service.event("pass", fleet="web")["creates"] == 6
 
 
+def create_group(azure: str, name: str) -> None:
+    """Create a resource group, which the instructions take for granted."""
+    request = urllib.request.Request(  # noqa: S310 -- loopback
+        f"{azure}/subscriptions/{SUBSCRIPTION}/resourceGroups/{name}?api-version=2022-09-01",
+        b'{"location": "westeurope"}',
+        {"Authorization": "Bearer any", "Content-Type": "application/json"},
+        method="PUT",
+    )
+    urllib.request.urlopen(request, timeout=30).close()  # noqa: S310 -- loopback
+
+
 def test_first_run(system: BareSystem, azure: str) -> None:
     """After the commands for a first run with Azure, all fleets in specs/ match their specs."""
     program = system.root / "programs" / "evenkeel"
@@ -70,6 +83,8 @@ def test_first_run(system: BareSystem, azure: str) -> None:
     program.write_text(f'#!/bin/sh\n{settings} exec {shlex.join(preloaded())} "$@"\n')
     program.chmod(0o755)
     prepare, use = blocks(ROOT / "docs" / "azure.md", "First run")
+    for group in ("web-rg", "workers-rg", "ledger-rg"):
+        create_group(azure, group)
     system.run(prepare)
     system.run(use)
     system.run("evenkeel wait --timeout 0 --specs specs/ --provider azure")

@@ -265,7 +265,7 @@ def _long_without_capacity(observed: Observed, plan: Plan, running: Running) -> 
         is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
         if is_old and unavailable_offerings.is_for_capacity(refusal.code):
             place = unavailable_offerings.describe(refusal.zone)
-            words = f"Azure has refused {refusal.size} {refusal.failures} times in {place}"
+            words = f"no capacity for {refusal.size} in {place}, {refusal.failures} times in a row"
             yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)
             return
 

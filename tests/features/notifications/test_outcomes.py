@@ -110,7 +110,7 @@ def test_unhealthy_vm(tmp_path: Path) -> None:
         inbox = Inbox(setup)
         with inbox.running():
             await inbox.sleep(60 * MINUTE)
-        assert inbox.states() == ["Firing NeedsAttention"]
+        assert inbox.states() == ["Firing Stalled"]
         assert "web-000001" in inbox.got[0][1].message
 
     run_service(tmp_path, script, scenario={"unhealthy": (HealthFault(instance="web-000001"),)})
@@ -124,7 +124,7 @@ def test_no_capacity(tmp_path: Path) -> None:
         inbox = Inbox(setup)
         with inbox.running():
             await inbox.sleep(80 * MINUTE)
-        assert inbox.states() == ["Firing InstancesMissing", "Resolved InstancesMissing"]
+        assert inbox.states() == ["Firing Stalled", "Resolved Stalled"]
         assert "capacity" in inbox.got[0][1].message.lower()
 
     scenario = {"capacity": (CapacityLimit(0, until=35 * MINUTE),)}

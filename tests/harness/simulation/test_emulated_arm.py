@@ -14,6 +14,7 @@ from tests.harness.simulation.world import failure_report, simulate
 from tests.harness.source_files import ROOT
 
 _FAULTS = {**dict.fromkeys(ARM_FAULTS, 0.03), Fault.NO_RESOURCES: 1.0, Fault.EDIT: 30.0}
+_FAULTS |= {Fault.ORPHANS: 30.0}
 
 
 @pytest.mark.slow
