@@ -223,8 +223,15 @@ class DisruptionChecker(InvariantChecker):
         is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
         has_lost_vms = self._broke or self._changed_by_others or seen["fault eviction"]
         is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
-        is_complete = len(now.members) == len(before.members) == first.replicas
-        has_other_count = first.pools[0].autoscale or first.limits.max_hourly_cost or self.adopted
+        is_complete = (
+            len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
+        )
+        # A warm VM is started in the zone that it has.
+        has_scaled = (
+            self.world.workload.extra or seen["deleted as ScaleIn"] or before.roles or now.roles
+        )
+        is_autoscaled = first.pools[0].autoscale and has_scaled
+        has_other_count = is_autoscaled or first.limits.max_hourly_cost or self.adopted
         is_excused = is_edited or has_lost_vms or is_reset or has_other_count
         return before if is_complete and before is not now and not is_excused else None
 

@@ -9,25 +9,33 @@ import pytest
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
+from tests.harness.simulation.bugs.bug import only
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario
 from tests.harness.simulation.guard_scenarios_in_pass import DURING_PASS
+from tests.harness.simulation.options import Coordination, Fault
 from tests.harness.simulation.planted import BUGS
 from tests.harness.simulation.wait_scenarios import WAITS
 from tests.harness.simulation.world import failure_report, simulate
 
 IN_RANDOM_RUNS = {
-    "scale set waits for batch deletion": ("lease-not-checked", 2),
-    "serial not reserved": ("lease-not-checked", 2),
-    "previous request rejected": ("audit-error-ignored", 0),
-    "Azure fails": ("audit-error-ignored", 0),
-    "TooSlowForTheLease": ("audit-error-ignored", 0),
-    "serial pending": ("late-requests-forgotten", 2),
-    "waits for deletions": ("creations-do-not-wait", 1),
-    "scale set changed meanwhile": ("stale-list-used-for-scale-in", 5),
-    "kept at final check": ("empty-batch-sent", 4),
+    "scale set waits for batch deletion": (BUGS["creations-do-not-wait"].search, 1),
+    "serial not reserved": (BUGS["creations-do-not-wait"].search, 1),
+    "waits for deletions": (BUGS["creations-do-not-wait"].search, 1),
+    "Azure fails": (BUGS["creations-do-not-wait"].search, 1),
+    "previous request rejected": (BUGS["audit-error-ignored"].search, 1),
+    "serial pending": (BUGS["lease-not-checked"].search, 2),
+    "kept at final check": (BUGS["empty-batch-sent"].search, 1),
+    "scale set changed meanwhile": (
+        only({Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2}, resync=60.0),
+        0,
+    ),
+    "TooSlowForTheLease": (
+        only({Fault.LATE: 0.2}, coordination=Coordination.LEASED, seconds=600.0),
+        0,
+    ),
 }
-"""Runs of planted bugs, without the bug, in which a guard acts: name of the bug and seed."""
+"""Random runs in which a guard acts: how their options are drawn, and the seed."""
 OTHERS = 10
 WITHOUT_SCENARIO = {
     *(Prevented.NOT_ADMITTED, Prevented.SLOT, Prevented.IDENTITY, Prevented.NAMING),
@@ -95,11 +103,11 @@ def test_guards_act_in_random_runs() -> None:
 
 def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
     """Add the events of further runs until a guard has blocked a change."""
-    bug, known = IN_RANDOM_RUNS[guard]
+    search, known = IN_RANDOM_RUNS[guard]
     for seed in (known, *range(OTHERS)):
         if seen[f"blocked: {guard}"]:
             break
-        result = simulate(seed, BUGS[bug].search.options_of(seed), BUGS[bug].script)
+        result = simulate(seed, search.options_of(seed))
         assert result.ok, failure_report(result)
         seen += result.record.sometimes
     return seen

@@ -27,6 +27,7 @@ from providers import clock_skew
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call
 from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only
+from tests.harness.simulation.bugs.planning import ALL_VICTIMS_CONFIRMED
 from tests.harness.simulation.bugs.scripts import (
     annotation_changes,
     clock_changes_during_deletion,
@@ -163,8 +164,12 @@ BUGS: Mapping[str, Bug] = {
     # Observations.
     "no-read-before-deletion": Bug(
         "VMs and locks are not read again before a deletion",
-        ((deletion, "_observe_and_send", _no_observation_before_deletion),),
-        only({Fault.LOCK: 20.0}),
+        (
+            (deletion, "_observe_and_send", _no_observation_before_deletion),
+            ALL_VICTIMS_CONFIRMED,
+            (deletion_check, "needs_fresh_observation", lambda *_: False),
+        ),
+        only({}),
     ),
     "short-list-used": Bug(
         "VMs that are missing in the list count as deleted",

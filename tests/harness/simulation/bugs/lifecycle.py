@@ -28,20 +28,12 @@ from tests.harness.simulation.bugs.bug import (
     without_rules,
 )
 from tests.harness.simulation.bugs.planning import NO_GUARD
+from tests.harness.simulation.bugs.scripts import quiet_options
 from tests.harness.simulation.options import Event
+from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-
-    from tests.harness.simulation.options import Options
-
-
-def _deletes_two_at_once(options: Options) -> bool:
-    update = options.traits.update or {}
-    has_two = update.get("maxSurge") == 2 and not update["steps"]
-    return (
-        has_two and len(options.events) == 1 and not options.traits.drain and options.replicas > 1
-    )
 
 
 def _counts_nothing(ledger: Ledger, proposal: Any) -> Ledger:
@@ -65,6 +57,7 @@ def _with_time_of_pass(context: Any, draft: Any) -> None:
 
 _substituted = marking.substituted
 _draining = drain.draining
+_TWO_AT_ONCE = Traits(health=True, update={"maxSurge": 2, "steps": []})
 _ROLLOUTS = runs_with(Event.GOOD_IMAGE, replicas=3)
 _DRAINS = runs_with(Event.GOOD_IMAGE, having="drain")
 
@@ -95,7 +88,11 @@ BUGS: Mapping[str, Bug] = {
             (Ledger, "after", _counts_nothing),
             NO_GUARD,
         ),
-        Search(where=_deletes_two_at_once, events=frozenset({Event.GOOD_IMAGE})),
+        Search(
+            options=quiet_options(
+                300.0, replicas=6, traits=_TWO_AT_ONCE, events=((0.0, Event.GOOD_IMAGE),), pace=60.0
+            )
+        ),
         breaks=("I27", "I28"),
     ),
     "young-vms-expire": Bug(

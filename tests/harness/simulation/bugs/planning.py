@@ -25,7 +25,7 @@ from tests.harness.simulation.bugs.scripts import (
     large_scale_in,
     quiet_options,
 )
-from tests.harness.simulation.options import Fault
+from tests.harness.simulation.options import Coordination, Event, Fault
 from tests.harness.simulation.spec_traits import Traits
 
 _CHANGE = scaling._change
@@ -37,6 +37,11 @@ _TIER = victim_order._tier
 
 NO_GUARD: Patch = (guard, "check", lambda *_: ())
 """The guard accepts every plan."""
+ALL_VICTIMS_CONFIRMED: Patch = (
+    deletion_check,
+    "confirm_victims",
+    lambda _fleet, _plan, _fresh, names, _now: ConfirmedVictims(tuple(names), {}),
+)
 _NEVER_NEEDED: Patch = (ServingCounts, "shortage", lambda *_: None)
 """No VM is kept because too few would serve without it."""
 
@@ -109,13 +114,21 @@ _STALE = only(
     max_replicas=8,
     traits=Traits(spot="Delete"),
 )
-_LATE = only({Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2}, resync=60.0)
+_LATE = only(
+    {Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2},
+    resync=60.0,
+    coordination=Coordination.NONE,
+    controllers=2,
+)
 _SPOT = Search(
     {Fault.EVICTION: 6.0, Fault.TRANSIENT: 0.2, Fault.LOST_BEFORE: 0.2, Fault.LOCK: 20.0},
     {"traits": Traits(spot="Deallocate"), "seconds": 2400.0},
     exclusive=True,
 )
-_UNHEALTHY = only({Fault.FOREIGN_EDIT: 8.0, Fault.SWITCHED_OFF: 4.0}, max_replicas=8)
+_SCALE_IN_AFTER_SHUTDOWN = ((0.0, Event.SHUTDOWN), (200.0, Event.SCALE))
+_UNHEALTHY = Search(
+    options=quiet_options(400.0, replicas=5, max_replicas=4, events=_SCALE_IN_AFTER_SHUTDOWN)
+)
 LARGE = Search({Fault.EDIT: 40.0}, {"max_replicas": 16, "seconds": 2400.0}, exclusive=True)
 """Large fleets, whose scale-in needs an approval."""
 _EDITS = Search({Fault.EDIT: 40.0}, {"max_replicas": 8}, exclusive=True)
@@ -180,13 +193,7 @@ BUGS: Mapping[str, Bug] = {
     # Which.
     "lock-ignored-at-final-check": Bug(
         "the observation before a deletion is ignored",
-        (
-            (
-                deletion_check,
-                "confirm_victims",
-                lambda _fleet, _plan, _fresh, names, _now: ConfirmedVictims(tuple(names), {}),
-            ),
-        ),
+        (ALL_VICTIMS_CONFIRMED,),
         only({Fault.LOCK: 20.0, Fault.LOCKS_HIDDEN: 0.3}),
     ),
     "locks-not-read": Bug(
@@ -245,7 +252,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "running-deleted-first": Bug(
         "running VMs are deleted before those that do not run",
-        ((victim_order, "_tier", _reversed_tier),),
+        ((victim_order, "_tier", _reversed_tier), _NEVER_NEEDED, NO_GUARD),
         _UNHEALTHY,
     ),
     "inferred-failures-unlimited": Bug(

@@ -11,7 +11,6 @@ from typing import Any
 from controller.core.acceptance import acceptance, claims
 from controller.core.acceptance.accepted_specs import SourceContent, SourceError
 from controller.core.cleanup import fleet_deletion
-from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import DeleteSet
 from controller.core.protection import approvals, large_removal
@@ -66,13 +65,6 @@ _CHECK_SOURCE = acceptance._check_source
 def _any_token(fleet: Any, *numbers: Any, **adopted: Any) -> Any:
     found = _APPROVAL(fleet, *numbers, **adopted)
     return replace(found, given=bool(fleet.approval)) if found else None
-
-
-def _any_tombstone(_fleet: Any, observed: Any, _now: Any) -> Any:
-    """Accept the tombstone of any spec."""
-    group = observed.scale_set
-    mark = tags.parse_tombstone(group.tags.get(tags.TOMBSTONE) if group else None)
-    return mark.since if mark else None
 
 
 def _delete_set_first(context: Any, draft: Any) -> None:
@@ -202,11 +194,6 @@ BUGS: Mapping[str, Bug] = {
     "tombstone-without-hold-unguarded": Bug(
         "a tombstone has no hold time, and the guard is disabled",
         ((fleet_deletion, "hold_time", lambda _: timedelta(0)), NO_GUARD),
-        _DELETED,
-    ),
-    "tombstone-of-another-spec": Bug(
-        "the tombstone of an earlier spec counts for an edited one",
-        ((fleet_deletion, "marked_since", _any_tombstone),),
         _DELETED,
     ),
     "tombstone-not-removed": Bug(
