@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 from controller.core.model.availability import CREATION_TIMEOUT
+from controller.engine.lease.shards import shard_name, shard_of
 from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
@@ -62,6 +63,17 @@ async def _process_stops(world: World) -> None:
     await pass_time(65)
 
 
+async def _process_stops_until_lease_ends(world: World) -> None:
+    await _before_scale_out(world)
+    left = world.table.seconds_left(shard_name(shard_of(world.refs[0].id.lower())))
+    for process in world.controllers.processes:
+        process.paused_until = world.now + left - world.terms.mutation_seconds + 1
+    # Otherwise it would renew the lease before it sends anything.
+    before, world.options = world.options, replace(world.options, faults={Fault.LEASE_BUSY: 1.0})
+    await pass_time(65)
+    world.options = before
+
+
 async def _quota_is_cut(world: World) -> None:
     await _before_scale_out(world)
     world.actors.change_scenario(quotas={"cores": 6})
@@ -98,6 +110,13 @@ async def _hung_vms_disappear_after_listing(world: World) -> None:
 
     world.views.append(view)
 
+
+LEASE_NEARLY_OVER = GuardScenario(
+    initial=2,
+    target=16,
+    action=_process_stops_until_lease_ends,
+    options=replace(_SHORT, coordination=Coordination.LEASED),
+)
 
 DURING_PASS: Mapping[str, GuardScenario] = {
     "Withheld": GuardScenario(initial=2, target=16, action=_clock_is_set),

@@ -9,7 +9,7 @@ import pytest
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
-from tests.harness.simulation.bugs.bug import only
+from tests.harness.simulation.bugs.bug import Bug, only
 from tests.harness.simulation.execution_guards import CODES, WORDS
 from tests.harness.simulation.guard_scenarios import FROZEN, PREVENTED, GuardScenario
 from tests.harness.simulation.guard_scenarios_in_pass import DURING_PASS
@@ -18,24 +18,20 @@ from tests.harness.simulation.planted import BUGS
 from tests.harness.simulation.wait_scenarios import WAITS
 from tests.harness.simulation.world import failure_report, simulate
 
+_LATE_REQUESTS = {Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2}
+_LATE = Bug("none", (), only(_LATE_REQUESTS, coordination=Coordination.LEASED, seconds=1200.0))
 IN_RANDOM_RUNS = {
-    "scale set waits for batch deletion": (BUGS["creations-do-not-wait"].search, 1),
-    "serial not reserved": (BUGS["creations-do-not-wait"].search, 1),
-    "waits for deletions": (BUGS["creations-do-not-wait"].search, 1),
-    "Azure fails": (BUGS["creations-do-not-wait"].search, 1),
-    "previous request rejected": (BUGS["audit-error-ignored"].search, 1),
-    "serial pending": (BUGS["lease-not-checked"].search, 2),
-    "kept at final check": (BUGS["empty-batch-sent"].search, 1),
-    "scale set changed meanwhile": (
-        only({Fault.LATE: 0.2, Fault.LOST_BEFORE: 0.2}, resync=60.0),
-        0,
-    ),
-    "TooSlowForTheLease": (
-        only({Fault.LATE: 0.2}, coordination=Coordination.LEASED, seconds=600.0),
-        0,
-    ),
+    "scale set waits for batch deletion": (BUGS["creations-do-not-wait"], 1),
+    "serial not reserved": (BUGS["creations-do-not-wait"], 1),
+    "waits for deletions": (BUGS["creations-do-not-wait"], 1),
+    "Azure fails": (BUGS["creations-do-not-wait"], 1),
+    "previous request rejected": (BUGS["audit-error-ignored"], 1),
+    "serial pending": (BUGS["lease-not-checked"], 2),
+    "kept at final check": (BUGS["lock-ignored-at-final-check"], 0),
+    "scale set changed meanwhile": (Bug("none", (), only(_LATE_REQUESTS, resync=60.0)), 0),
+    "TooSlowForTheLease": (_LATE, 0),
 }
-"""Random runs in which a guard acts: how their options are drawn, and the seed."""
+"""Runs of planted bugs, without the bug, in which a guard acts: the bug and the seed."""
 OTHERS = 10
 WITHOUT_SCENARIO = {
     *(Prevented.NOT_ADMITTED, Prevented.SLOT, Prevented.IDENTITY, Prevented.NAMING),
@@ -103,11 +99,11 @@ def test_guards_act_in_random_runs() -> None:
 
 def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
     """Add the events of further runs until a guard has blocked a change."""
-    search, known = IN_RANDOM_RUNS[guard]
+    bug, known = IN_RANDOM_RUNS[guard]
     for seed in (known, *range(OTHERS)):
         if seen[f"blocked: {guard}"]:
             break
-        result = simulate(seed, search.options_of(seed))
+        result = simulate(seed, bug.search.options_of(seed), bug.script)
         assert result.ok, failure_report(result)
         seen += result.record.sometimes
     return seen

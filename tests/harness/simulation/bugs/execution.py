@@ -27,7 +27,6 @@ from providers import clock_skew
 from providers.errors import NotRecorded, OutcomeUnknown, ProviderError
 from providers.middleware import Call
 from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only
-from tests.harness.simulation.bugs.planning import ALL_VICTIMS_CONFIRMED
 from tests.harness.simulation.bugs.scripts import (
     annotation_changes,
     clock_changes_during_deletion,
@@ -36,6 +35,7 @@ from tests.harness.simulation.bugs.scripts import (
     paused_before_deletion,
     quiet_options,
 )
+from tests.harness.simulation.guard_scenarios_in_pass import LEASE_NEARLY_OVER
 from tests.harness.simulation.options import Coordination, Fault
 
 _AFTER_PASS = scale_set_tags.after_pass
@@ -166,7 +166,7 @@ BUGS: Mapping[str, Bug] = {
         "VMs and locks are not read again before a deletion",
         (
             (deletion, "_observe_and_send", _no_observation_before_deletion),
-            ALL_VICTIMS_CONFIRMED,
+            (lease_fence.FreshObservationMiddleware, "on_change", _send_without_check),
             (deletion_check, "needs_fresh_observation", lambda *_: False),
         ),
         only({}),
@@ -270,7 +270,8 @@ BUGS: Mapping[str, Bug] = {
     "lease-used-to-last-second": Bug(
         "a lease is used until its last second, although a change takes longer",
         ((sharded_lease.ShardLease, "write_refusal", _without_margin),),
-        _PAUSED,
+        Search(options=LEASE_NEARLY_OVER.options),
+        LEASE_NEARLY_OVER.script,
     ),
     "shard-lease-ignored": Bug(
         "a process changes fleets whose lease another process holds",

@@ -34,7 +34,7 @@ def _as_falling_demand(rules: Any, _earlier: Any, entry: Any, decision: Any) -> 
 
 BUGS: Mapping[str, Bug] = {
     "successor-not-checked": Bug(
-        "for a size without quota, serving VMs are deleted and created again with the old size, without end",
+        "for a size without quota, serving VMs are deleted although no successor can be created",
         (
             (successor, "obstacle", nothing),
             (successor, "obstacle_to_marking", nothing),

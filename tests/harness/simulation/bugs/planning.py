@@ -37,7 +37,7 @@ _TIER = victim_order._tier
 
 NO_GUARD: Patch = (guard, "check", lambda *_: ())
 """The guard accepts every plan."""
-ALL_VICTIMS_CONFIRMED: Patch = (
+_ALL_VICTIMS_CONFIRMED: Patch = (
     deletion_check,
     "confirm_victims",
     lambda _fleet, _plan, _fresh, names, _now: ConfirmedVictims(tuple(names), {}),
@@ -193,7 +193,7 @@ BUGS: Mapping[str, Bug] = {
     # Which.
     "lock-ignored-at-final-check": Bug(
         "the observation before a deletion is ignored",
-        (ALL_VICTIMS_CONFIRMED,),
+        (_ALL_VICTIMS_CONFIRMED,),
         only({Fault.LOCK: 20.0, Fault.LOCKS_HIDDEN: 0.3}),
     ),
     "locks-not-read": Bug(
