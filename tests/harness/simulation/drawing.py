@@ -31,6 +31,7 @@ _EVENTS_SHARE = 0.8
 _ARM_SHARE, _LARGE_SHARE = 1 / 100, 1 / 200
 """Such runs take many times as long."""
 _LASTING_SHARE = 0.4
+_UNDISTURBED_SHARE = 0.1
 _RATE_FACTOR = 3.0
 """Runs with events are short, so faults with a rate per hour come more often in them."""
 _NEEDS_APPROVAL = 16
@@ -179,8 +180,10 @@ def _with_events(rng: random.Random, options: Options, *, large: bool) -> Option
     if rng.random() < _LASTING_SHARE:
         lasting = rng.choices(list(_LASTING), list(_LASTING.values()))[0]
         events.insert(0, (rng.choice([0.0, float(rng.randrange(int(seconds)))]), lasting))
+    events = _undisturbed_rollout(options.seed) or events
     size = rng.choices([1, 2, 3, 4, 5, 8], weights=(10, 28, 40, 12, 8, 2))[0]
-    size = _NEEDS_APPROVAL if first in _LARGE_MISTAKES else rng.choice([16, 40]) if large else size
+    is_mistake = (0.0, first) in events and first in _LARGE_MISTAKES
+    size = _NEEDS_APPROVAL if is_mistake else rng.choice([16, 40]) if large else size
     start = rng.choice([0, 0, 6, 8, 10])
     return replace(
         options,
@@ -191,6 +194,15 @@ def _with_events(rng: random.Random, options: Options, *, large: bool) -> Option
         closed=(start, start + rng.choice([6, 10])) if rng.random() < 0.12 else None,
         pace=rng.choices([0.0, 20.0, 60.0, 100.0], weights=(1, 2, 4, 43))[0],
     )
+
+
+def _undisturbed_rollout(seed: int) -> list[tuple[float, Event]]:
+    """Return for some seeds a lasting condition and a good edit. Further events often end such a conflict, or excuse its outcome."""
+    rng = random.Random(f"undisturbed {seed}")
+    if rng.random() >= _UNDISTURBED_SHARE:
+        return []
+    lasting = rng.choices(list(_LASTING), list(_LASTING.values()))[0]
+    return [(0.0, lasting), (0.0, Event.GOOD_IMAGE)]
 
 
 def _draw_faults(
