@@ -1,4 +1,4 @@
-# Hook for https://pre-commit.com, described in docs/pull-requests.md.
+# Hook for https://pre-commit.com, described in docs/guides/gitops.md.
 - id: evenkeel-validate
   name: validate Evenkeel specs
   description: Reports all errors in all specs. Needs neither network nor an Azure account.

@@ -1,4 +1,4 @@
-"""Compares scaling rules on the same load, and prints the tables of docs/benchmarks.md.
+"""Compares scaling rules on the same load, and prints the tables of docs/reference/benchmarks.md.
 
     python -m benchmarks.autoscale                       the generated shop
     python -m benchmarks.autoscale --shape smooth --scale 4

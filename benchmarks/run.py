@@ -1,4 +1,4 @@
-"""Prints the tables of docs/benchmarks.md: the comparison with other clients, then CPU time and memory.
+"""Prints the tables of docs/reference/benchmarks.md: the comparison with other clients, then CPU time and memory.
 
 Every figure of the second table is CPU time, the lowest of several runs, each in its own process. ``relative`` compares it with
 a fixed piece of plain Python measured in the same run, so that results from different machines can be compared.
@@ -48,11 +48,13 @@ WORKLOADS = {
 
 def main() -> None:
     """Measure everything and print or write the table."""
-    parser = argparse.ArgumentParser(description="Print the tables of docs/benchmarks.md.")
+    parser = argparse.ArgumentParser(
+        description="Print the tables of docs/reference/benchmarks.md."
+    )
     parser.add_argument("--only", choices=("clients", "cpu"), help="print one of the tables")
     parser.add_argument("--runs", type=int, default=RUNS, help="runs of each client")
     parser.add_argument("--no-real-speed", action="store_true", help="skip the slowest task")
-    parser.add_argument("--write", action="store_true", help="update docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="update docs/reference/benchmarks.md")
     parser.add_argument("--one", help=argparse.SUPPRESS)
     given = parser.parse_args()
     if given.runs < 1:
@@ -146,7 +148,7 @@ def _show(marker: str, table: str, *, write: bool) -> None:
     print(table, end="\n\n", flush=True)
     if not write:
         return
-    page = ROOT / "docs" / "benchmarks.md"
+    page = ROOT / "docs" / "reference/benchmarks.md"
     before, _, rest = page.read_text(encoding="utf-8").partition(marker)
     _, _, after = rest.partition(marker)
     page.write_text(f"{before}{marker}\n{table}\n{marker}{after}", encoding="utf-8")

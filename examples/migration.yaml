@@ -1,4 +1,4 @@
-# Takes over the work of the Uniform scale set `legacy`: see docs/migration.md.
+# Takes over the work of the Uniform scale set `legacy`: see docs/guides/migration.md.
 apiVersion: evenkeel/v1alpha1
 kind: Fleet
 metadata:

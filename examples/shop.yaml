@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../specs/fleet.schema.json
-# A shop with 3 to 60 web servers, by their CPU load, and at least 32 when it opens. See docs/autoscaling.md.
+# A shop with 3 to 60 web servers, by their CPU load, and at least 32 when it opens. See docs/concepts/autoscaling.md.
 apiVersion: evenkeel/v1alpha1
 kind: Fleet
 metadata:

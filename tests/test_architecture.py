@@ -93,7 +93,7 @@ OUTSIDE = {
     "watchfiles": ("controller.sources",),
     "yaml": ("controller.spec", "controller.formats", "providers.simulated"),
 }
-"""Where each third-party package may be imported; docs/decisions/0003-dependencies.md gives the reasons."""
+"""Where each third-party package may be imported; docs/development/decisions/0003-dependencies.md gives the reasons."""
 
 IMPORTED_AS = {
     "azure-identity": "azure",
@@ -321,7 +321,9 @@ def test_third_party_imports_are_listed() -> None:
 
 def test_decision_lists_the_same_packages() -> None:
     """The table in the decision record about dependencies agrees with the one here."""
-    text = (ROOT / "docs" / "decisions" / "0003-dependencies.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs" / "development/decisions" / "0003-dependencies.md").read_text(
+        encoding="utf-8"
+    )
     rows = [line.split("|") for line in text.splitlines() if line.startswith("| ") and ">=" in line]
     names = IMPORTED_AS
     for row in rows:

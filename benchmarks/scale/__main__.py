@@ -22,7 +22,7 @@ STAGES = (("requests", "daemons"), ("process",), ("replicas",), ("dry_run",))
 """The modules that measure, in the order of the table. Those in virtual time run side by side."""
 
 PARTS = tuple(part for stage in STAGES for part in stage)
-PAGE = ROOT / "docs" / "benchmarks.md"
+PAGE = ROOT / "docs" / "reference/benchmarks.md"
 
 
 def _arguments() -> argparse.Namespace:
@@ -32,7 +32,9 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="parts to run")
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the rows to a file")
     parser.add_argument(
-        "--write", action="store_true", help="replace the rows of these parts in docs/benchmarks.md"
+        "--write",
+        action="store_true",
+        help="replace the rows of these parts in docs/reference/benchmarks.md",
     )
     asked = parser.parse_args()
     if asked.fleets < 10 or not 2 <= asked.members <= 990:

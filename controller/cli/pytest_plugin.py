@@ -1,4 +1,4 @@
-"""The pytest fixture ``azure_compute``: an emulator of Azure for one test (docs/emulator-clients.md).
+"""The pytest fixture ``azure_compute``: an emulator of Azure for one test (docs/emulator/clients.md).
 
 pytest loads this file in every run, as the module ``_evenkeel_pytest``. So it imports nothing of Evenkeel until a
 test uses the fixture.

@@ -1,4 +1,4 @@
-# The emulator of Azure Resource Manager: docs/emulator-clients.md. Build Evenkeel's image first.
+# The emulator of Azure Resource Manager: docs/emulator/clients.md. Build Evenkeel's image first.
 ARG BASE=evenkeel
 FROM ${BASE}
 # Settings are variables, because a service container of a CI system takes no arguments.

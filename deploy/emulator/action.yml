@@ -1,4 +1,4 @@
-# Composite action, described in docs/emulator-clients.md. Inputs reach the script as environment variables.
+# Composite action, described in docs/emulator/clients.md. Inputs reach the script as environment variables.
 name: Azure emulator
 description: Starts Evenkeel's emulator of Azure Resource Manager, and points the following steps of the job at it.
 inputs:

@@ -1,4 +1,4 @@
-# Composite action for pull requests, described in docs/pull-requests.md. Its steps are separate scripts, so that they can be
+# Composite action for pull requests, described in docs/guides/gitops.md. Its steps are separate scripts, so that they can be
 # tested without GitHub. Inputs reach them as environment variables, never as part of a script, to prevent injection.
 name: Evenkeel
 description: Validates specs of VM fleets, annotates errors, and posts the plan as a comment.

@@ -30,11 +30,11 @@ from tests.clients.command_lists import (
 )
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "emulator-az.md"
+PAGE = ROOT / "docs" / "emulator/az.md"
 INTRODUCTION = """# az and the emulator
 
-`make clients` plays ordinary az commands against the [emulator](emulator.md) and writes this page. The commands are in
-[tests/clients](../tests/clients/README.md). Their expected answers are model-written from Azure's documentation, recorded traffic and
+`make clients` plays ordinary az commands against the [emulator](README.md) and writes this page. The commands are in
+[tests/clients](../../tests/clients/README.md). Their expected answers are model-written from Azure's documentation, recorded traffic and
 az's source; they were not run against Azure.
 """
 
@@ -98,7 +98,7 @@ def page(results: list[Result], version: str) -> str:
     lines += ["| list | commands | as on Azure |", "|---|---|---|"]
     for topic in dict.fromkeys(one.topic for one in counted):
         own = [one for one in counted if one.topic == topic]
-        link = f"[{topic}](../tests/clients/commands/{topic}.txt)"
+        link = f"[{topic}](../../tests/clients/commands/{topic}.txt)"
         lines.append(f"| {link} | {len(own)} | {sum(not one.differences for one in own)} |")
     lines += ["", "## Differences", "", "| command | difference |", "|---|---|"]
     for one in counted:
@@ -128,7 +128,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--list", action="store_true", help="print the commands without playing")
     parser.add_argument("--lines", type=_ranges, default=[], help="only these lines: 10-20,35")
     parser.add_argument("--verbose", action="store_true", help="print every answer")
-    parser.add_argument("--page", action="store_true", help=f"write docs/{PAGE.name}")
+    parser.add_argument("--page", action="store_true", help=f"write docs/emulator/{PAGE.name}")
     parser.add_argument("--evenkeel", type=Path, default=ROOT / ".venv" / "bin" / "evenkeel")
     options = parser.parse_args()
     if options.page and (options.lists or options.lines):

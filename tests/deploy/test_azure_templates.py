@@ -81,7 +81,7 @@ def test_roles_have_what_features_need() -> None:
         assert f"param {parameter.removesuffix('=true')}" in template("main.bicep")
         rows = [
             one
-            for one in (ROOT / "docs/azure.md").read_text().splitlines()
+            for one in (ROOT / "docs/guides/azure.md").read_text().splitlines()
             if f"| [`{role}`]" in one
         ]
         assert parameter in rows[0], role
@@ -174,10 +174,12 @@ def test_brackets_are_closed(path: Path) -> None:
     assert open_brackets == []
 
 
-@pytest.mark.parametrize("name", ["azure.md", "deploy.md", "pull-requests.md"])
+@pytest.mark.parametrize("name", ["azure.md", "deploy.md", "gitops.md"])
 def test_identity_group_exists(name: str) -> None:
     """Each page creates the resource group of the identity before the deployment that needs it."""
-    before, deployment = (ROOT / "docs" / name).read_text().split("az deployment sub create", 1)
+    before, deployment = (
+        (ROOT / "docs/guides" / name).read_text().split("az deployment sub create", 1)
+    )
     group = re.search(r"identityResourceGroup=(\S+)", deployment)
     assert group is not None
     assert f"az group create --name {group[1]} " in before
@@ -185,7 +187,7 @@ def test_identity_group_exists(name: str) -> None:
 
 def test_pull_requests_take_the_subject_prefix() -> None:
     """The subject has `repo:` once, with the prefix that the manual asks GitHub for, and with OWNER/REPO as in earlier versions."""
-    assert "--jq .sub_claim_prefix" in (ROOT / "docs" / "pull-requests.md").read_text()
+    assert "--jq .sub_claim_prefix" in (ROOT / "docs" / "guides/gitops.md").read_text()
     subject = "subject: 'repo:${replace(pullRequestRepository, 'repo:', '')}:pull_request'"
     assert subject in template("main.bicep")
 

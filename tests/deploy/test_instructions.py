@@ -1,4 +1,4 @@
-"""The instructions of docs/deploy.md and docs/azure.md, followed word for word. They end with a managed fleet."""
+"""The instructions of docs/guides/deploy.md and docs/guides/azure.md, followed word for word. They end with a managed fleet."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-PAGE = ROOT / "docs" / "deploy.md"
+PAGE = ROOT / "docs" / "guides/deploy.md"
 
 
 @pytest.fixture(name="system")
@@ -82,7 +82,7 @@ def test_first_run(system: BareSystem, azure: str) -> None:
     settings = f"LC_ALL=C.UTF-8 EVENKEEL_ARM_URL={azure}"
     program.write_text(f'#!/bin/sh\n{settings} exec {shlex.join(preloaded())} "$@"\n')
     program.chmod(0o755)
-    prepare, use = blocks(ROOT / "docs" / "azure.md", "First run")
+    prepare, use = blocks(ROOT / "docs" / "guides/azure.md", "First run")
     for group in ("web-rg", "workers-rg", "ledger-rg"):
         create_group(azure, group)
     system.run(prepare)

@@ -1,4 +1,4 @@
-"""The kustomization that docs/deploy.md gives to users without a clone."""
+"""The kustomization that docs/guides/deploy.md gives to users without a clone."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ if TYPE_CHECKING:
 def test_own_overlay_replaces_all_placeholders(tmp_path: Path) -> None:
     """With this checkout in the place of the URL, the manifests have the user's spec and no placeholder."""
     [text] = re.findall(
-        r"cat > kustomization.yaml <<'END'\n(.*?)END\n", (DOCS / "deploy.md").read_text(), re.DOTALL
+        r"cat > kustomization.yaml <<'END'\n(.*?)END\n",
+        (DOCS / "guides/deploy.md").read_text(),
+        re.DOTALL,
     )
     shell = Shell(tmp_path)
     shell.write(

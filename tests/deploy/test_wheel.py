@@ -113,7 +113,7 @@ def test_documented_tests_pass(site: Path, tmp_path: Path) -> None:
         "    assert '_evenkeel_pytest' in sys.modules\n"
         "    assert not {'controller', 'providers', 'aiohttp'} & sys.modules.keys()\n"
     )
-    shown = [one.text for one in blocks(DOCS / "emulator-clients.md") if one.language == "python"]
+    shown = [one.text for one in blocks(DOCS / "emulator/clients.md") if one.language == "python"]
     report = run_pytest(site, tmp_path, "\n".join([first, *shown]))
     assert report.splitlines()[-1].startswith("3 passed"), report
 

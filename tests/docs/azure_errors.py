@@ -1,4 +1,4 @@
-"""Writes the tables of Azure's errors in docs/azure-errors.md from the table of the program."""
+"""Writes the tables of Azure's errors in docs/reference/azure-errors.md from the table of the program."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generates the reference of all commands, ``docs/commands.md``, from click's command objects."""
+"""Generates the reference of all commands, ``docs/reference/commands.md``, from click's command objects."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Build the field reference ``docs/spec.md`` from the JSON Schema.
+"""Build the field reference ``docs/reference/spec.md`` from the JSON Schema.
 
 Types, limits and defaults come from the models, descriptions from the docstrings of their fields.
 Fields that only validation uses are listed in this module; a test compares the list with the fields that the
@@ -33,8 +33,8 @@ _INTRODUCTION = """\
 
 Generated from the code by `make golden`; do not edit. `evenkeel schema` prints the same as JSON Schema, for editors.
 
-All fields are listed here; any other field is an error. [specs.md](specs.md) explains how specs are read, and [errors.md](errors.md)
-lists the error codes.
+All fields are listed here; any other field is an error. [Writing specs](../getting-started/specs.md) explains how specs are read, and
+[errors](errors.md) lists the error codes.
 
 - *required*: the field must be set.
 - *absent*: the field is optional and has no default value. Its description says what applies without it.

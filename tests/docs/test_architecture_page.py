@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from tests.docs.pages import DOCS, ROOT, blocks
 from tests.test_architecture import LAYERS
 
-PAGE = DOCS / "architecture.md"
+PAGE = DOCS / "development/architecture.md"
 TEXT = PAGE.read_text()
 
 

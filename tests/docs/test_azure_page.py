@@ -10,7 +10,7 @@ from providers.azure_errors import AZURE_ERRORS
 from tests.docs.azure_errors import MARK, MEANINGS, table
 from tests.docs.pages import DOCS
 
-PAGE = DOCS / "azure-errors.md"
+PAGE = DOCS / "reference/azure-errors.md"
 
 
 def test_errors_are_current() -> None:
@@ -20,7 +20,9 @@ def test_errors_are_current() -> None:
     after = rest.partition(MARK)[2]
     if os.environ.get("EVENKEEL_UPDATE_GOLDEN") == "1":
         PAGE.write_text(f"{before}{made}{after}")
-    assert made in PAGE.read_text(), "docs/azure-errors.md is out of date; run: make golden"
+    assert made in PAGE.read_text(), (
+        "docs/reference/azure-errors.md is out of date; run: make golden"
+    )
 
 
 def test_every_code_is_listed() -> None:

@@ -30,14 +30,18 @@ from tests.harness.preloaded_program import preloaded
 from tests.harness.running_fleet import template
 
 ALL = [block for page in PAGES for block in blocks(page)]
-CLIENTS = "docs/emulator-clients.md"
+CLIENTS = "docs/emulator/clients.md"
 """``tests/deploy/test_wheel.py`` runs its Python, and ``make clients`` its JavaScript and Terraform. The page says
 that the other two are untested."""
 CLIENT_LANGUAGES = ["python", "python", "javascript", "hcl", "go", "csharp"]
 RUN_ELSEWHERE = {RUNS, PRINTS, PASTED}
 SHELLS = ("sh", "bash", "console")
 READY = {"url", "caFile", "subscription", "tenant", "location"}
-DIAGRAMS = ("docs/architecture.md", "docs/concepts.md", "docs/threat-model.md")
+DIAGRAMS = (
+    "docs/development/architecture.md",
+    "docs/concepts/overview.md",
+    "docs/concepts/threat-model.md",
+)
 """Pages with one diagram, which cannot be run. Other tests compare the first two with the code."""
 
 
@@ -54,7 +58,7 @@ def test_every_block_is_tried() -> None:
     read = {*SHELLS, "yaml", "json", "python"}
     rest = [one for one in ALL if one.mark not in RUN_ELSEWHERE and one.language not in read]
     others = [(one.page, one.language) for one in rest if one.page != CLIENTS]
-    assert others == [(page, "text") for page in DIAGRAMS]
+    assert sorted(others) == sorted((page, "text") for page in DIAGRAMS)
     programs = [one.language for one in ALL if one.page == CLIENTS and one.language not in SHELLS]
     assert programs == CLIENT_LANGUAGES
     fences = sum(page.read_text().count("\n```") for page in PAGES)
@@ -154,7 +158,7 @@ def _wrong_steps(workflow: dict[str, Any]) -> list[str]:
 def test_emulator_page_is_true(tmp_path: Path) -> None:
     """The emulator prints the documented keys when it is ready, and the page's program creates its scale set."""
     [shown] = [json.loads(one.text) for one in those("json")]
-    [program] = [one for one in those("python") if one.page == name_of(DOCS / "emulator.md")]
+    [program] = [one for one in those("python") if one.page == name_of(DOCS / "emulator/README.md")]
     script = tmp_path / "page.py"
     script.write_text(program.text)
     words = ["emulator", "--port", "0", "--state", "none", "--speed", "10"]
@@ -186,4 +190,9 @@ def test_emulator_page_is_true(tmp_path: Path) -> None:
 def test_pages_with_programs() -> None:
     """Only the pages about the emulator, hooks and workers have programs; one on another page needs its own test."""
     pages = [one.page for one in (*those("json"), *those("python")) if one.page != CLIENTS]
-    assert pages == ["docs/emulator.md", "docs/emulator.md", "docs/hooks.md", "docs/workers.md"]
+    assert sorted(pages) == [
+        "docs/concepts/workers.md",
+        "docs/emulator/README.md",
+        "docs/emulator/README.md",
+        "docs/reference/hooks.md",
+    ]

@@ -46,12 +46,14 @@ def table(page: str, heading: str) -> dict[str, list[str]]:
 
 def test_every_phase_is_listed() -> None:
     """The table has the phases of the code, in their order."""
-    assert list(table("concepts.md", "States of a VM")) == [one.value for one in Phase]
+    assert list(table("concepts/overview.md", "States of a VM")) == [one.value for one in Phase]
 
 
 def test_every_phase_is_drawn() -> None:
     """The diagram contains each phase once, and no other."""
-    diagram = (DOCS / "concepts.md").read_text().partition("```text\n")[2].partition("```")[0]
+    diagram = (
+        (DOCS / "concepts/overview.md").read_text().partition("```text\n")[2].partition("```")[0]
+    )
     drawn = re.findall(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)?\b", diagram)
     assert sorted(drawn) == sorted(one.value for one in Phase)
 
@@ -59,7 +61,8 @@ def test_every_phase_is_drawn() -> None:
 def test_treatment_of_phases() -> None:
     """Failed and evicted VMs are replaced; others that do not serve are deleted first on scale-in."""
     treatment = {
-        Phase(name): cells[1] for name, cells in table("concepts.md", "States of a VM").items()
+        Phase(name): cells[1]
+        for name, cells in table("concepts/overview.md", "States of a VM").items()
     }
     replaced = {one for one in treatment if "deleted and replaced" in treatment[one]}
     assert replaced == FAILED_OR_EVICTED
@@ -69,21 +72,21 @@ def test_treatment_of_phases() -> None:
 
 def test_unhealthy_phases_are_named() -> None:
     """The page of concepts names the phases that count as unhealthy for the meltdown guard."""
-    before = (DOCS / "concepts.md").read_text().partition(" VMs count as unhealthy")[0]
+    before = (DOCS / "concepts/overview.md").read_text().partition(" VMs count as unhealthy")[0]
     sentence = before.rpartition("\n\n")[2]
     assert {Phase(word) for word in re.findall(r"`(\w+)`", sentence)} == UNHEALTHY_PHASES
 
 
 def test_every_obstacle_is_listed() -> None:
     """The table has all reasons for blocked changes, in the order of the code, with the program's advice."""
-    found = table("reasons.md", "Why something is blocked")
+    found = table("reference/reasons.md", "Why something is blocked")
     assert list(found) == [one.value for one in Prevented]
     assert {word: cells[1] for word, cells in found.items()} == PREVENTED
 
 
 def test_every_freeze_is_listed() -> None:
     """The table has all reasons for frozen fleets, in the order of the code, with the program's advice."""
-    found = table("reasons.md", "Frozen fleets")
+    found = table("reference/reasons.md", "Frozen fleets")
     assert list(found) == [one.value for one in FreezeReason]
     assert {word: cells[1] for word, cells in found.items()} == FROZEN
 
@@ -93,12 +96,12 @@ def test_every_tag_is_listed() -> None:
     known = {
         value for value in vars(tags).values() if re.fullmatch(r"evenkeel-\w[\w-]*", str(value))
     }
-    assert set(table("tags.md", "Tags")) == known
+    assert set(table("reference/tags.md", "Tags")) == known
 
 
 def test_delays_after_failures() -> None:
     """The table has the delays after failed creations."""
-    found = table("placement.md", "Refused sizes")
+    found = table("concepts/placement.md", "Refused sizes")
     delays = [unavailable_offerings.delay(failures) for failures in (1, 2, 3, 4, 99)]
     assert [one.seconds // 60 for one in delays] == [0, 1, 2, 4, 60]
     assert found["2, 3, 4 …"][0] == "after 1, 2, 4 … minutes, at most 1 hour"
@@ -114,27 +117,45 @@ def words(time: timedelta) -> str:
 @pytest.mark.parametrize(
     ("page", "sentence"),
     [
-        ("concepts.md", f"same time | {reconciler.MAX_PARALLEL} |"),
-        ("concepts.md", f"by one request | {batches.MAX_DELETE_BATCH}, one request at a time"),
-        ("concepts.md", f"up to {batches.MAX_CREATE_WAVE}, so that"),
-        ("concepts.md", f"after {next_observation.SETTLING_SECONDS} seconds while VMs are being"),
-        ("concepts.md", f"after {next_observation.ACTING_SECONDS} when the plan had steps"),
-        ("concepts.md", f"otherwise after {next_observation.RESYNC_SECONDS:.0f} by default |"),
-        ("concepts.md", f"for more than {availability.CREATION_TIMEOUT.seconds // 60} minutes"),
+        ("concepts/overview.md", f"same time | {reconciler.MAX_PARALLEL} |"),
         (
-            "concepts.md",
+            "concepts/overview.md",
+            f"by one request | {batches.MAX_DELETE_BATCH}, one request at a time",
+        ),
+        ("concepts/overview.md", f"up to {batches.MAX_CREATE_WAVE}, so that"),
+        (
+            "concepts/overview.md",
+            f"after {next_observation.SETTLING_SECONDS} seconds while VMs are being",
+        ),
+        (
+            "concepts/overview.md",
+            f"after {next_observation.ACTING_SECONDS} when the plan had steps",
+        ),
+        (
+            "concepts/overview.md",
+            f"otherwise after {next_observation.RESYNC_SECONDS:.0f} by default |",
+        ),
+        (
+            "concepts/overview.md",
+            f"for more than {availability.CREATION_TIMEOUT.seconds // 60} minutes",
+        ),
+        (
+            "concepts/overview.md",
             f"more than {limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT} of",
         ),
         (
-            "concepts.md",
+            "concepts/overview.md",
             f"limit of {limits.SET_LIMIT:,} VMs, or {limits.MANAGED_IMAGE_LIMIT} from a managed",
         ),
         (
-            "placement.md",
+            "concepts/placement.md",
             f"half-open* for {unavailable_offerings.HALF_OPEN_TIME.seconds // 60} min",
         ),
-        ("vm-lifecycle.md", f"given up {serials.LATE_REQUEST.seconds // 60} minutes after"),
-        ("vm-lifecycle.md", f"decided after {next_observation.STOPPING_SECONDS} seconds"),
+        (
+            "concepts/vm-lifecycle.md",
+            f"given up {serials.LATE_REQUEST.seconds // 60} minutes after",
+        ),
+        ("concepts/vm-lifecycle.md", f"decided after {next_observation.STOPPING_SECONDS} seconds"),
     ],
 )
 def test_numbers_are_true(page: str, sentence: str) -> None:
@@ -146,7 +167,9 @@ def test_size_limits_are_true() -> None:
     """The table has the limits of the code."""
     documents, mebibyte = encodings.MAX_DOCUMENT_BYTES, 1024 * 1024
     assert text_limits.MAX_BYTES == scenario_file.MAX_BYTES == 256 * 1024
-    assert {name: cells[0] for name, cells in table("concepts.md", "Size limits").items()} == {
+    assert {
+        name: cells[0] for name, cells in table("concepts/overview.md", "Size limits").items()
+    } == {
         "configuration file, scenario": "256 KiB",
         "observation, saved plan, file of the simulated region": f"{documents // mebibyte} MiB",
         "accepted specs that the daemon has saved": f"{last_good_specs.MAX_BYTES // mebibyte // 1024} GiB",
@@ -160,13 +183,13 @@ def test_size_limits_are_true() -> None:
 def test_age_of_failed_creations() -> None:
     """The page says an hour, as the code does."""
     assert timedelta(hours=1) == availability.MAX_FAILED_CREATION_AGE
-    assert "at most an hour old" in text("vm-lifecycle.md")
+    assert "at most an hour old" in text("concepts/vm-lifecycle.md")
 
 
 def test_creations_continue_below_the_limit() -> None:
     """Creations continue when the surplus is one VM below ``overshoot``."""
     assert Limits().overshoot_thaw == 1
-    assert "one below" in text("concepts.md")
+    assert "one below" in text("concepts/overview.md")
 
 
 def test_criteria_are_complete() -> None:

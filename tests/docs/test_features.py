@@ -1,4 +1,4 @@
-"""Every feature that ``docs/features.md`` claims has a test.
+"""Every feature that ``docs/reference/features.md`` claims has a test.
 
 ``feature_proofs.tsv`` names the tests by the row's id.
 """
@@ -46,7 +46,7 @@ def read_row(cells: list[str]) -> Row:
     return Row(cells[0], cells[1], asked, cells[3], PROOFS.get(cells[0], ()))
 
 
-ROWS = [read_row(cells) for cells in rows((DOCS / "features.md").read_text())]
+ROWS = [read_row(cells) for cells in rows((DOCS / "reference/features.md").read_text())]
 
 
 def of_row(row: object) -> str:

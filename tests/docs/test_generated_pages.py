@@ -28,7 +28,8 @@ UNUSED = {
 
 
 @pytest.mark.parametrize(
-    ("page", "make"), [("spec.md", spec_reference), ("commands.md", commands_reference)]
+    ("page", "make"),
+    [("reference/spec.md", spec_reference), ("reference/commands.md", commands_reference)],
 )
 def test_page_is_current(page: str, make: Callable[[], str]) -> None:
     """The page is up to date; EVENKEEL_UPDATE_GOLDEN=1 rewrites it."""

@@ -20,7 +20,7 @@ import pytest
 from tests.docs.pages import DOCS, ROOT, Block, blocks
 from tests.harness.preloaded_program import program_directory
 
-PAGE = DOCS / "quickstart.md"
+PAGE = DOCS / "getting-started/quickstart.md"
 PASTED = "pasted"
 SECONDS = 240
 ADDRESS = "https://github.com/evenkeel/evenkeel"

@@ -50,7 +50,9 @@ def test_figures_are_current() -> None:
     """Each number among the headline figures is on the page of benchmarks or of reliability."""
     table = TEXT.partition("## Figures")[2].partition("\n\n[")[0]
     numbers = set(re.findall(r"\d[\d,.]*\d|\d", table))
-    pages = "".join((DOCS / name).read_text() for name in ("benchmarks.md", "reliability.md"))
+    pages = "".join(
+        (DOCS / name).read_text() for name in ("reference/benchmarks.md", "concepts/reliability.md")
+    )
     assert len(numbers) >= 5
     assert {number for number in numbers if not re.search(rf"\b{number}\b", pages)} == set()
 

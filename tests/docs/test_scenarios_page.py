@@ -1,4 +1,4 @@
-"""``docs/scenarios.md`` describes all fields of a scenario file and all included scenarios."""
+"""``docs/reference/scenarios.md`` describes all fields of a scenario file and all included scenarios."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pydantic.alias_generators import to_camel
 from providers.simulated.world import scenario
 from tests.docs.pages import DOCS, ROOT, rows
 
-TEXT = (DOCS / "scenarios.md").read_text()
+TEXT = (DOCS / "reference/scenarios.md").read_text()
 KINDS = [
     kind
     for kind in vars(scenario).values()

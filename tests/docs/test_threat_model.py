@@ -1,4 +1,4 @@
-"""Each protection in ``docs/threat-model.md`` has a test. ``threat_model_proofs.tsv`` names the tests."""
+"""Each protection in ``docs/concepts/threat-model.md`` has a test. ``threat_model_proofs.tsv`` names the tests."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def protections() -> list[str]:
     """The protections in the tables of the page. Semicolons separate several in one cell."""
     found: list[str] = []
     column = None
-    for line in (DOCS / "threat-model.md").read_text().splitlines():
+    for line in (DOCS / "concepts/threat-model.md").read_text().splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]
         if not line.startswith("|"):
             column = None

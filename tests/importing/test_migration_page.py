@@ -1,4 +1,4 @@
-"""The example of docs/migration.md through the Azure SDK and an emulator on the loopback interface, and the role that it needs."""
+"""The example of docs/guides/migration.md through the Azure SDK and an emulator on the loopback interface, and the role that it needs."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_example(shell: Shell) -> None:
     """The commands print what the page shows, and the only requests that change old VMs deallocate and start each once."""
     spec = (ROOT / "examples" / "migration.yaml").read_text()
     shell.write("specs/web.yaml", spec)
-    shown = {block.language: block for block in blocks(DOCS / "migration.md")}
+    shown = {block.language: block for block in blocks(DOCS / "guides/migration.md")}
     with serving() as arm:
         owner = Owner(arm.emulator)
         owner.network()

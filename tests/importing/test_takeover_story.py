@@ -1,4 +1,4 @@
-"""The story of docs/import.md: twelve VMs in two scale sets are taken over, and handed over again."""
+"""The story of docs/reference/import.md: twelve VMs in two scale sets are taken over, and handed over again."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_twelve_vms_are_taken_over(shell: Shell, arm: Arm) -> None:
     shop.twelve_vms()
     before = shop.state()
     changes = []
-    shown = [block for block in blocks(DOCS / "import.md") if block.language == "console"]
+    shown = [block for block in blocks(DOCS / "reference/import.md") if block.language == "console"]
     for exchange in (one for block in shown for one in exchanges(block)):
         arm.requests.clear()
         ran = run(shell, arm, *shlex.split(exchange.command)[1:])

@@ -118,9 +118,11 @@ def test_schema_describes_every_field() -> None:
 
 
 def test_codes_documented() -> None:
-    """``docs/errors.md`` lists every code once, in order, with its description from the code."""
+    """``docs/reference/errors.md`` lists every code once, in order, with its description from the code."""
     rows = re.findall(
-        r"^\| `(EK\d{4})` \| (.*) \|$", (ROOT / "docs/errors.md").read_text(), re.MULTILINE
+        r"^\| `(EK\d{4})` \| (.*) \|$",
+        (ROOT / "docs/reference/errors.md").read_text(),
+        re.MULTILINE,
     )
     assert rows == [(code.value, MEANINGS[code]) for code in Code]
 

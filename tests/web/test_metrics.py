@@ -227,8 +227,8 @@ def test_alerts_have_runbooks() -> None:
 
 
 def test_all_metrics_are_documented() -> None:
-    """The page ``docs/metrics.md`` lists exactly the metrics that exist, with their descriptions."""
-    page = (ROOT / "docs" / "metrics.md").read_text(encoding="utf-8")
+    """The page ``docs/reference/metrics.md`` lists exactly the metrics that exist, with their descriptions."""
+    page = (ROOT / "docs" / "reference/metrics.md").read_text(encoding="utf-8")
     listed = dict(
         re.findall(r"^\| `(evenkeel_\w+)` \| \w+ \| (?:[^|]*) \| (.*) \|$", page, re.MULTILINE)
     )

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 _KEY = "evenkeel.prices"
 
-_HINT = "save the responses of Azure's Retail Prices API as docs/cost.md shows"
+_HINT = "save the responses of Azure's Retail Prices API as docs/concepts/cost.md shows"
 
 
 def _remember(context: click.Context, parameter: click.Parameter, given: str | None) -> None:

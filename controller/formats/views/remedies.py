@@ -1,4 +1,4 @@
-"""What a user can do when a change is blocked or a fleet is frozen. docs/reasons.md shows both tables."""
+"""What a user can do when a change is blocked or a fleet is frozen. docs/reference/reasons.md shows both tables."""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ def _unsupported(why: str) -> ArmError:
         details=(
             {
                 "code": "InvalidQuery",
-                "message": f"Query is invalid: {why}. The emulator has a part of the language: see docs/emulator-templates.md.",
+                "message": f"Query is invalid: {why}. The emulator has a part of the language: see docs/emulator/templates.md.",
             },
         ),
     )

@@ -36,7 +36,7 @@ def test_install_page_is_true(shell: Shell) -> None:
     """In an empty directory, the commands of the page print what it shows."""
     shown = [
         one
-        for block in blocks(DOCS / "install.md")
+        for block in blocks(DOCS / "getting-started/install.md")
         if block.language == "console"
         for one in exchanges(block)
     ]

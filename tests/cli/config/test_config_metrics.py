@@ -79,7 +79,7 @@ def test_invalid_metric(shell: Shell, metric: str, words: str) -> None:
 
 def test_examples_of_the_docs(shell: Shell) -> None:
     """The config file and the documents on the page about metric sources are valid."""
-    page = DOCS / "metric-sources.md"
+    page = DOCS / "reference/metric-sources.md"
     shell.write("c.yaml", next(blocks(page)).text)
     assert (
         len(shell.run("--config", "c.yaml", "config", "view", "-o", "json").document["metrics"])

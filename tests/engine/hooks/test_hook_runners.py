@@ -37,7 +37,7 @@ pytestmark = pytest.mark.slow
 FLEET = web()
 DRAIN = HookCall("h", HookPhase.DRAIN, "d-4", member="web-000004", pool="spot", deadline=NOW)
 DONE, PENDING, FAILED = HookResult.DONE, HookResult.PENDING, HookResult.FAILED
-PAGE = (ROOT / "docs" / "hooks.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "reference/hooks.md").read_text(encoding="utf-8")
 
 
 def runner(hook: HookDefinition, **environment: str) -> ConfiguredHooks:

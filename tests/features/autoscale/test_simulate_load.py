@@ -127,5 +127,5 @@ def test_rule_beats_the_reference() -> None:
     assert own[0] < reference[0]
     assert own[1] < reference[1]
     if THOROUGH:
-        page = (ROOT / "docs" / "benchmarks.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs" / "reference/benchmarks.md").read_text(encoding="utf-8")
         assert [row for row in rows if row not in page] == []

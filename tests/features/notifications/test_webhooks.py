@@ -56,7 +56,7 @@ def test_example_of_the_page(server: Server, tmp_path: Path) -> None:
     """With the config file of the page, Slack gets two messages, and PagerDuty an event and its resolution."""
     url, requests = server
     requests.clear()
-    example = next(iter(blocks(DOCS / "notifications.md"))).text
+    example = next(iter(blocks(DOCS / "reference/notifications.md"))).text
     config = example.replace("https://events.pagerduty.com", f"{url}/202")
     for name in ("platform", "on-call"):
         variables = {"SLACK_WEBHOOK": f"{url}/200\n", "PAGERDUTY_KEY": SECRET}
@@ -75,7 +75,7 @@ def test_json_body_is_documented(server: Server, tmp_path: Path) -> None:
     config = f"notify: {{team: {{url: '{url}/204', tokenEnv: TOKEN}}}}"
     assert run(tmp_path, config, "config", "test-notification", "team", TOKEN=SECRET).code == 0
     token, body = requests[-1]
-    page = (DOCS / "notifications.md").read_text()
+    page = (DOCS / "reference/notifications.md").read_text()
     assert token == f"Bearer {SECRET}"
     assert [key for key in (*body, *body["notifications"][0]) if f"`{key}`" not in page] == []
 

@@ -60,7 +60,7 @@ def check_refusals(url: str, vm_id: str) -> None:
 def test_notice_reaches_the_fleet(tmp_path: Path) -> None:
     """The daemon of the page refuses notices without proof, and replaces the VM whose guest service posts one."""
     write_spec(tmp_path / "specs", "web", 2)
-    fields, command = [one.text for one in blocks(DOCS / "spot-notices.md")][:2]
+    fields, command = [one.text for one in blocks(DOCS / "reference/spot-notices.md")][:2]
     with (tmp_path / "specs" / "web.yaml").open("a") as file:
         file.write(f"  spot: {{evictionPolicy: Delete}}\n{fields}")
     authority_file(tmp_path)

@@ -1,4 +1,4 @@
-"""What ``validate`` and ``simulate`` say about the examples of docs/workers.md."""
+"""What ``validate`` and ``simulate`` say about the examples of docs/concepts/workers.md."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 pytestmark = pytest.mark.slow
-IDLE, _, _, NIGHTS = (one.text for one in blocks(DOCS / "workers.md"))
+IDLE, _, _, NIGHTS = (one.text for one in blocks(DOCS / "concepts/workers.md"))
 
 
 def with_fields(folder: Path, fields: str) -> Shell:

@@ -1,4 +1,4 @@
-"""The recipes of docs/worker-recipes.md, each against a stand-in of its service on loopback."""
+"""The recipes of docs/guides/worker-recipes.md, each against a stand-in of its service on loopback."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ from tests.harness.source_files import ROOT
 pytestmark = pytest.mark.slow
 WORKERS = script("workers/workers.py")
 CONFIGS = [
-    to_python(compose(one.text).documents[0].root) for one in blocks(DOCS / "worker-recipes.md")
+    to_python(compose(one.text).documents[0].root)
+    for one in blocks(DOCS / "guides/worker-recipes.md")
 ][1:]
 
 

@@ -1,4 +1,4 @@
-"""The example of docs/workers.md, with a daemon, its metric in a file, and its program as the hook."""
+"""The example of docs/concepts/workers.md, with a daemon, its metric in a file, and its program as the hook."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class InRealTime:
 @pytest.mark.slow
 def test_example(tmp_path: Path) -> None:
     """The idle VM is closed, ends the job that it got meanwhile, is deleted, and its registration is removed."""
-    fields, config, program = [one.text for one in blocks(DOCS / "workers.md")][:3]
+    fields, config, program = [one.text for one in blocks(DOCS / "concepts/workers.md")][:3]
     (tmp_path / "runner.py").write_text(program)
     (tmp_path / "runner.py").chmod(0o700)
     (tmp_path / "runners").mkdir()

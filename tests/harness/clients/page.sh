@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Run the JavaScript or Terraform example of docs/emulator-clients.md: page.sh javascript|hcl.
+# Run the JavaScript or Terraform example of docs/emulator/clients.md: page.sh javascript|hcl.
 #
 # JavaScript needs the packages that node.sh installs. For Terraform, see find_terraform in lib.sh.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
-example() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`/!p}" "$ROOT/docs/emulator-clients.md"; }
+example() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`/!p}" "$ROOT/docs/emulator/clients.md"; }
 
 cd "$WORK"
 example "$1" >"$([ "$1" = hcl ] && echo main.tf || echo main.mjs)"

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from tests.harness.conformance.compare import Compared, Difference
 
-PAGE = Path(__file__).parents[3] / "docs" / "conformance.md"
+PAGE = Path(__file__).parents[3] / "docs" / "emulator/conformance.md"
 DIFFERENCES = Path(__file__).parent / "golden" / "differences.tsv"
 
 

@@ -22,7 +22,7 @@ EXAMPLES = "Examples sent"
 _HEAD = """\
 # Conformance
 
-The [emulator](emulator.md) is compared with Azure in four ways. `tests/harness/conformance` generates this page, and
+The [emulator](README.md) is compared with Azure in four ways. `tests/harness/conformance` generates this page, and
 `tests/harness/conformance/golden/differences.tsv`, which lists every difference with the request that shows it. A new difference fails the
 tests until it is removed or gets a reason in `tests/harness/conformance/reasons.py`.
 
@@ -135,7 +135,7 @@ def examples(folder: Path) -> Ledger:
 
 
 def page(folder: Path) -> str:
-    """Return the current text of docs/conformance.md."""
+    """Return the current text of docs/emulator/conformance.md."""
     parts = (
         _HEAD,
         _recorded(replayed(folder)),

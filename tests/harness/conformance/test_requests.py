@@ -62,7 +62,7 @@ def test_every_kind_was_validated() -> None:
     sent, unreached = _requests()
     assert unreached == [], "make these calls in adapter_calls.py"
     listed = {line.partition("\t")[0].lower() for line in VALIDATED.read_text().splitlines()[1:]}
-    assert {kind_of(one).lower() for one in sent} == listed, "see docs/conformance.md"
+    assert {kind_of(one).lower() for one in sent} == listed, "see docs/emulator/conformance.md"
 
 
 def test_requests_match_their_documents() -> None:

@@ -74,7 +74,7 @@ class Moment:
 
 
 def roles_of(vms: Iterable[InstanceRecord], set_tags: Mapping[str, str]) -> dict[str, str]:
-    """Return the VMs with a role: by the lists of the scale set, or else by their own tag (docs/tags.md)."""
+    """Return the VMs with a role: by the lists of the scale set, or else by their own tag (docs/reference/tags.md)."""
     words = " ".join(tag_values.joined(set_tags, name) for name in (tags.WARM, tags.QUARANTINE))
     entries: dict[int | None, str] = {}
     for serial, rest in re.findall(r"(?:^| )(\d+)(\S*)", words):

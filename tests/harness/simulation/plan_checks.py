@@ -317,7 +317,7 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
 
 
 def _open_zones(observed: Observed, plan: Plan) -> list[str]:
-    """Return the zones to spread over. A new VM that has failed where an old one was down is replaced elsewhere: docs/rollouts.md."""
+    """Return the zones to spread over. A new VM that has failed where an old one was down is replaced elsewhere: docs/concepts/rollouts.md."""
     replaced = {one.replaces for one in plan.creates if one.reason is Reason.FAILED}
     failed = {str(one.instance.zone) for one in observed.owned if one.name in replaced}
     closed = (failed & read_vacated(observed).down) - {one.zone for one in plan.creates}

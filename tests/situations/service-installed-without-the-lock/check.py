@@ -1,11 +1,11 @@
-"""The commands that docs/deploy.md gives for systemd."""
+"""The commands that docs/guides/deploy.md gives for systemd."""
 
 import pathlib
 import re
 
 import controller
 
-page = (pathlib.Path(controller.__file__).parents[1] / "docs/deploy.md").read_text()
+page = (pathlib.Path(controller.__file__).parents[1] / "docs/guides/deploy.md").read_text()
 part = page.partition("## systemd")[2].partition("\n## ")[0]
 block = re.search(r"```sh\n(.*?)```", part, re.DOTALL)[1]
 print(block)

@@ -7,7 +7,7 @@ import controller
 
 root = pathlib.Path(controller.__file__).parents[1]
 unit = (root / "deploy/systemd/evenkeel.service").read_text()
-page = (root / "docs/deploy.md").read_text().partition("## systemd")[2].partition("\n## ")[0]
+page = (root / "docs/guides/deploy.md").read_text().partition("## systemd")[2].partition("\n## ")[0]
 print("looked at the unit")
 if "DynamicUser=yes" in unit and not re.search(
     r"^(SupplementaryGroups|Group|User|LoadCredential\w*|BindReadOnlyPaths)=", unit, re.MULTILINE

@@ -4,7 +4,7 @@
 
 ``TRAFFIC`` has one directory for each client. The tests in ``emulator`` also send invalid requests, so that only the
 responses to them are validated. Differences without a reason in ``differences.json`` cause exit status 1. With
-``DATE`` the results are written to that file, from which docs/conformance.md is generated.
+``DATE`` the results are written to that file, from which docs/emulator/conformance.md is generated.
 """
 
 from __future__ import annotations

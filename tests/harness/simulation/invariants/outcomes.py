@@ -150,7 +150,7 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
 
 
 def _has_unfinished_operation(now: Moment) -> bool:
-    """A fleet does not wait for warm and quarantined VMs: docs/disruptions.md, "Operations"."""
+    """A fleet does not wait for warm and quarantined VMs: docs/concepts/disruptions.md, "Operations"."""
     for reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).values():
         needing = {name for name in now.vms if reach.is_needed(serial_of(name) or -1)}
         if 0 in reach.passed:
@@ -322,7 +322,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
             return "Undone"
         if left and unfinished <= left and not _work_on_others(report.plan, left):
             return "StoppedByPerson"
-        # An edit is known as one only by the record of the previous template: docs/rollouts.md, "Commands".
+        # An edit is known as one only by the record of the previous template: docs/concepts/rollouts.md, "Commands".
         is_forgotten = any(found.state is State.IDLE for found in rollouts) and it.lost_records
         if is_forgotten and condition(report, "Ready").reason == "Outdated":
             return "Outdated"

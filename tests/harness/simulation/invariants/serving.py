@@ -39,7 +39,7 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     deleted = [name for name in change.names if name in change.running]
     deleted = [name for name in deleted if intent.reasons.get(name) not in truth.replacements]
     deleted = [name for name in deleted if not _is_broken_substitute(truth, change, name)]
-    # A scale-in takes unhealthy and stopped VMs in any order: docs/placement.md.
+    # A scale-in takes unhealthy and stopped VMs in any order: docs/concepts/placement.md.
     deleted = [name for name in deleted if name not in truth.last_unhealthy]
     running, wanted = max(running for running, _ in counts), sum(change.wanted.values())
     # If new VMs need their room, one in twenty is deleted early.
