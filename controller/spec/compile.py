@@ -47,6 +47,11 @@ class BrokenSpec:
     line: int
     fleet: Fleet | None = None
 
+    @property
+    def source(self) -> str:
+        """Where the document begins, like ``Fleet.source``."""
+        return f"{self.file}:{self.line}"
+
 
 @dataclass(frozen=True, slots=True)
 class SpecSet:

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.cli.handlers.leases import LEASE_OPTIONS
-from controller.cli.options.definitions import printer_options, source_options
+from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.output.printer import Printer
 
-_HELP = """Check that the fleets in PATH (default: specs/) can work: the credential, the
+_HELP = """Check that the fleets in PATH can work: the credential, the
 clock, resource providers and groups, the permissions that their features need,
 networks, sizes, quota, images, the lease container, and the hooks, metrics and
 receivers of the config file.
@@ -31,7 +31,7 @@ _EXIT_CODES = "Exit codes: 0 success, 1 a check failed or could not be made, 64 
 
 
 @click.command("doctor", cls=StrictCommand, help=_HELP, epilog=_EXIT_CODES)
-@click.argument("paths", nargs=-1, type=click.Path(), envvar="EVENKEEL_SPECS", metavar="[PATH]...")
+@specs_argument
 @source_options
 @LEASE_OPTIONS[0]
 @printer_options(["text", "json", "yaml"])
@@ -41,4 +41,4 @@ def command(
     """Make all checks and print them."""
     from controller.cli.handlers.doctor import doctor
 
-    return doctor(paths or ("specs/",), source, lease, printer)
+    return doctor(paths, source, lease, printer)

@@ -65,6 +65,10 @@ def command(
 
         if server is None or is_code(subject):
             return explain_code(subject.upper(), printer)
+    if "/" not in subject and (server or subject not in names_in(paths)):
+        from controller.cli.handlers.find_vm import with_fleet
+
+        subject = with_fleet(subject, paths, source, server)
     if server is not None:
         from controller.cli.handlers.daemon_describe import explain_at
 

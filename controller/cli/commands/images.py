@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.options.definitions import printer_options, source_options
+from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
@@ -28,7 +28,7 @@ Examples:
 
 
 @click.command("images", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@specs_argument
 @source_options
 @printer_options(["text", "json", "yaml"])
 def command(paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer) -> int:

@@ -9,9 +9,7 @@ import click
 
 from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
-from controller.cli.options.fleet_names import complete_fleets
-from controller.cli.options.instances import check_only_option
-from controller.cli.options.parsing import read_instances
+from controller.cli.options.instances import check_only_option, instance_argument
 from controller.cli.options.recording import recording_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
@@ -58,7 +56,7 @@ Example:
 def _run(
     name: str,
     *,
-    instance: tuple[tuple[str, str], ...],
+    instance: tuple[str, str],
     recording: RecordingOptions,
     paths: tuple[str, ...],
     allowed_groups: tuple[AllowedGroup, ...],
@@ -74,7 +72,7 @@ def _run(
     return operate(
         PowerRequest(
             action=Action[name.upper()],
-            instance=instance[0],
+            instance=instance,
             paths=paths,
             allowed_groups=allowed_groups,
             source=source,
@@ -113,13 +111,7 @@ def _command(name: str) -> click.Command:
         recording_options,
         *_own_options(name),
         check_only_option,
-        click.argument(
-            "instance",
-            nargs=1,
-            metavar="FLEET/INSTANCE",
-            callback=lambda context, parameter, given: read_instances(context, parameter, (given,)),
-            shell_complete=complete_fleets,
-        ),
+        instance_argument,
     )
     for option in options:
         function = option(function)

@@ -15,6 +15,7 @@ from controller.cli.options.definitions import (
     is_on_command_line,
     printer_options,
     source_options,
+    specs_argument,
 )
 from controller.cli.options.durations import Seconds
 from controller.cli.options.prices import prices_option
@@ -120,7 +121,7 @@ def _mode_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 @click.command("reconcile", cls=StrictCommand, help=_HELP, epilog=f"\b\n{EXIT_CODES}")
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@specs_argument
 @_mode_options
 @prices_option
 @source_options

@@ -8,8 +8,7 @@ import click
 
 from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, source_options, specs_option
-from controller.cli.options.fleet_names import complete_fleets
-from controller.cli.options.parsing import read_instances
+from controller.cli.options.instances import instances_argument
 from controller.cli.options.recording import recording_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
@@ -37,14 +36,7 @@ Examples:
 
 
 @click.command("replace", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument(
-    "instances",
-    nargs=-1,
-    required=True,
-    metavar="FLEET/INSTANCE...",
-    callback=read_instances,
-    shell_complete=complete_fleets,
-)
+@instances_argument
 @click.option(
     "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Show the plan; change nothing."
 )

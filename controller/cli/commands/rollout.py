@@ -95,7 +95,9 @@ def command(  # noqa: PLR0913 -- one for each option
     if action == "status":
         printer.message(f"evenkeel: {source.sentence}")
         return show_rollout(
-            select_one(load_specs(paths, printer, allowed_groups), fleet), source, printer
+            select_one(load_specs(paths, printer, allowed_groups, names=(fleet,)), fleet),
+            source,
+            printer,
         )
     return change_rollout(
         RolloutRequest(

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from controller.cli.options.definitions import printer_options
+from controller.cli.options.definitions import printer_options, specs_argument
 from controller.cli.options.durations import Number
 from controller.cli.options.prices import prices_option
 from controller.cli.options.strict_command import StrictCommand
@@ -78,7 +78,7 @@ def _check_combination(*, load: bool, rollout: bool) -> None:
 
 
 @click.command("simulate", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@specs_argument
 @click.option(
     "--scenario",
     envvar="EVENKEEL_SCENARIO",

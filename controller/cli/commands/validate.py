@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from controller.cli.options.allowed_groups import allow_group_option
-from controller.cli.options.definitions import printer_options
+from controller.cli.options.definitions import printer_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
@@ -27,7 +27,7 @@ Examples:
 
 
 @click.command("validate", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@specs_argument
 @click.option(
     "--format",
     "form",

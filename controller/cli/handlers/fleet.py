@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 def set_paused(options: CommandOptions, name: str, *, paused: bool) -> int:
     """Run ``pause`` or ``resume``, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(options.load_specs(), name)
+    fleet = select_one(options.load_specs(name), name)
     with edit_errors():
         change = pausing(fleet) if paused else resuming(fleet)
     return edit_spec(options, fleet, change)
@@ -31,7 +31,7 @@ def set_paused(options: CommandOptions, name: str, *, paused: bool) -> int:
 
 def approve(options: CommandOptions, name: str, token: str | None) -> int:
     """Run ``approve``, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(options.load_specs(), name)
+    fleet = select_one(options.load_specs(name), name)
     planned = preview(options, [fleet])
     needed = next((plan.approval for plan in planned.result.plans), None)
     waiting = needed.token if needed and not needed.given else None

@@ -48,7 +48,7 @@ class HoldRequest(CommandOptions):
 
 def hold_instance(request: HoldRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(request.load_specs(), request.instance[0])
+    fleet = select_one(request.load_specs(request.instance[0]), request.instance[0])
     with open_access(request, request.program, always_recorded=True) as access:
         context, member, hold = access.composition.run(_change(request, fleet, access))
     removed = "removed" if request.program == "hold" else "released"

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from bisect import bisect, insort
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.cli.config.current import configured_hooks, configured_metrics, remember_fleets
@@ -19,7 +20,7 @@ from controller.spec.compile import compile_specs
 from controller.spec.diagnostic import sort_diagnostics
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from controller.cli.output.printer import Printer
     from controller.spec.compile import BrokenSpec
@@ -71,15 +72,58 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
 
 
 def load_specs(
-    paths: Sequence[str], printer: Printer, allowed: Sequence[AllowedGroup] = ()
+    paths: Sequence[str],
+    printer: Printer,
+    allowed: Sequence[AllowedGroup] = (),
+    *,
+    names: Sequence[str] = (),
 ) -> Loaded:
-    """Read specs and report their errors on stderr. The command continues with the valid ones."""
+    """Read specs and report their errors and warnings on stderr. The command continues with the valid ones.
+
+    With ``names`` of fleets, each of which can be followed by that of a VM, only their specs are reported.
+    """
     specs = read_specs(paths, allowed)
-    if specs.diagnostics:
-        printer.message(render_text(specs.diagnostics, color=printer.err.colour))
-    if specs.broken:
-        printer.message(f"evenkeel: {_frozen(len(specs.broken))}")
+    shown = _concerning(specs, names)
+    if shown.diagnostics:
+        printer.message(render_text(shown.diagnostics, color=printer.err.colour))
+    if shown.broken:
+        printer.message(f"evenkeel: {_frozen(len(shown.broken))}")
     return specs
+
+
+def only_of(specs: Loaded, sources: Collection[str]) -> Loaded:
+    """Return the diagnostics and invalid specs of the documents that begin at these places, each ``FILE:LINE``."""
+    starts: dict[str, list[int]] = {}
+    for source in (*(one.source for one in specs.fleets), *(one.source for one in specs.broken)):
+        file, _, line = source.rpartition(":")
+        insort(starts.setdefault(file, []), int(line))
+
+    def document_of(diagnostic: Diagnostic) -> str:
+        lines = starts.get(diagnostic.file, [0])
+        return f"{diagnostic.file}:{lines[max(bisect(lines, diagnostic.line) - 1, 0)]}"
+
+    return replace(
+        specs,
+        broken=tuple(one for one in specs.broken if one.source in sources),
+        diagnostics=tuple(one for one in specs.diagnostics if document_of(one) in sources),
+    )
+
+
+def _concerning(specs: Loaded, names: Sequence[str]) -> Loaded:
+    if not names:
+        return specs
+    places: dict[str, list[str]] = {}
+    for fleet in specs.fleets:
+        for form in forms_of(fleet):
+            places.setdefault(form, []).append(fleet.source)
+    for one in specs.broken:
+        places.setdefault(one.name or "", []).append(one.source)
+    places.pop("", None)
+    found = [places.get(name) or places.get(name.rpartition("/")[0], []) for name in names]
+    if all(found):
+        return only_of(specs, {source for sources in found for source in sources})
+    # A fleet that is not found can be in any spec that is not understood.
+    return replace(specs, diagnostics=tuple(one for one in specs.diagnostics if one.is_error))
 
 
 def warn_about_hooks(fleets: Sequence[Fleet], printer: Printer) -> None:
@@ -97,7 +141,7 @@ def select_fleets(
     """Return the fleets with these names, or all if there are no names. Raises ``CommandError`` for an unknown name.
 
     A name without its group selects all fleets that have it.
-    ``of_instances``: a name can be followed by that of an instance.
+    ``of_instances``: a name can be followed by that of a VM.
     """
     if not specs.fleets and not names:
         raise CommandError("no valid specs found", hint="fix the errors above")
@@ -134,7 +178,7 @@ def _frozen(count: int) -> str:
 def _absent(name: str, specs: Loaded) -> CommandError:
     for one in specs.broken:
         if one.name == name:
-            message = f"the spec of fleet {name} is invalid ({one.file}:{one.line})"
+            message = f"the spec of fleet {name} is invalid ({one.source})"
             return CommandError(message, hint="fix the errors above")
     return CommandError(f"fleet {name} not found in the specs", hint=_present(specs))
 

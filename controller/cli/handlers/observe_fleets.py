@@ -97,7 +97,7 @@ def prepare(
 ) -> Prepared:
     """Read specs and select fleets; errors in specs are reported on stderr. Raises ``CommandError``."""
     printer.message(f"evenkeel: {source.sentence}")
-    specs = load_specs(paths, printer)
+    specs = load_specs(paths, printer, names=names)
     fleets = select_fleets(specs, names, of_instances=of_instances)
     if selector is not None:
         fleets = tuple(fleet for fleet in fleets if selector.matches(fleet.labels))

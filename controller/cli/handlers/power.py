@@ -81,7 +81,7 @@ class Decision:
 
 def operate(request: PowerRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(request.load_specs(), request.instance[0])
+    fleet = select_one(request.load_specs(request.instance[0]), request.instance[0])
     with open_access(request, request.verb) as access:
         done = access.composition.run(carry_out(request, fleet, access))
     result = _IN_DRY_RUN.get(done.result, done.result) if request.dry_run else done.result

@@ -59,7 +59,10 @@ class QuarantineRequest(CommandOptions):
 
 def quarantine(request: QuarantineRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    fleet, name = select_one(request.load_specs(), request.instance[0]), request.instance[1]
+    fleet, name = (
+        select_one(request.load_specs(request.instance[0]), request.instance[0]),
+        request.instance[1],
+    )
     if not request.cancel:
         _check_fleet(fleet)
     what = "ends the quarantine of" if request.cancel else "requests the quarantine of"

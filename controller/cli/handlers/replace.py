@@ -53,7 +53,7 @@ class ReplacementRequest(CommandOptions):
 
 def request_replacement(request: ReplacementRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    printer, specs = request.printer, request.load_specs()
+    printer, specs = request.printer, request.load_specs(*(name for name, _ in request.instances))
     chosen: dict[str, Fleet] = {}
     names: dict[str, list[str]] = {}
     for name, instance in request.instances:

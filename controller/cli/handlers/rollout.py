@@ -51,7 +51,7 @@ class RolloutRequest(CommandOptions):
 
 def change_rollout(request: RolloutRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    action, fleet = request.action, select_one(request.load_specs(), request.fleet)
+    action, fleet = request.action, select_one(request.load_specs(request.fleet), request.fleet)
     if not fleet.update.rolling:
         raise CommandError(
             f"fleet {fleet.title} has no rollouts",

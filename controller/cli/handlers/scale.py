@@ -45,7 +45,7 @@ class ScaleRequest(CommandOptions):
 
 def scale_fleet(request: ScaleRequest) -> int:
     """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(request.load_specs(), request.fleet)
+    fleet = select_one(request.load_specs(request.fleet), request.fleet)
     pool = _chosen_pool(fleet, request.pool)
     if request.seconds is None and request.replicas is not None:
         return _edit_replicas(request, fleet, pool, request.replicas)

@@ -58,10 +58,10 @@ class CommandOptions:
     allowed_groups: tuple[AllowedGroup, ...] = ()
     dry_run: bool = False
 
-    def load_specs(self) -> Loaded:
-        """Say which provider is used, and read the specs."""
+    def load_specs(self, *names: str) -> Loaded:
+        """Say which provider is used, read the specs, and report those of the fleets with these names."""
         self.printer.message(f"evenkeel: {self.source.sentence}")
-        return load_specs(self.paths, self.printer, self.allowed_groups)
+        return load_specs(self.paths, self.printer, self.allowed_groups, names=names)
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,10 +16,12 @@ from controller.cli.output.printer import Printer
 from controller.cli.output.screen import shorten
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from controller.cli.options.output_format import FormType
 
+DEFAULT_SPECS = "specs/"
+SPEC_ARGUMENTS = "path_arguments"
 DEFAULT_STATE = ".evenkeel/region.json"
 IN_MEMORY = "none"
 DEFAULT_TIMEOUT_SECONDS = 3600.0
@@ -80,37 +82,39 @@ def source_options(function: Callable[..., int]) -> Callable[..., int]:
 
     @wraps(function)
     def collected(**values: object) -> int:
-        source = _source(
-            provider=values.pop("provider"),
-            state=values.pop("state"),
-            scenario=values.pop("scenario"),
-            arm=(values.pop("arm_url"), values.pop("arm_ca")),
-        )
+        source = provider_options_of(values)
+        for name in ("provider", "state", "scenario", "arm_url", "arm_ca"):
+            del values[name]
         return function(source=source, **values)
 
     return _with(_source_options(), collected)
 
 
 def specs_option(function: Callable[..., int]) -> Callable[..., int]:
-    """Add ``--specs`` to a command whose arguments are names of fleets."""
+    """Add ``--specs``; passed on as ``paths``."""
     option = click.option(
         "--specs",
         "paths",
         multiple=True,
-        default=("specs/",),
+        default=(DEFAULT_SPECS,),
         # With a path type, click splits the environment variable at colons, like PATH.
-        type=click.Path(),
+        type=click.Path(readable=False),
         envvar="EVENKEEL_SPECS",
         metavar="PATH",
-        help="Spec file or directory; can be repeated. Default: specs/",
+        help=f"Spec file or directory; can be repeated. Default: {DEFAULT_SPECS}",
     )
     return option(function)
 
 
-def _source(
-    *, provider: object, state: object, scenario: object, arm: tuple[object, object]
-) -> ProviderOptions:
-    url, ca_file = arm
+def specs_argument(function: Callable[..., int]) -> Callable[..., int]:
+    """Add ``--specs`` to a command that takes the same paths as arguments. ``StrictCommand`` joins both in ``paths``."""
+    return click.argument(SPEC_ARGUMENTS, nargs=-1, metavar="[PATH]...")(specs_option(function))
+
+
+def provider_options_of(values: Mapping[str, object]) -> ProviderOptions:
+    """Return the options of ``source_options`` among the values of a command. Raises ``click.UsageError``."""
+    provider, state, scenario = values["provider"], values["state"], values["scenario"]
+    url, ca_file = values["arm_url"], values["arm_ca"]
     default = os.environ.get("EVENKEEL_PROVIDER", "simulated")
     if provider != "azure" and is_on_command_line("arm_url"):
         raise click.UsageError("--arm-url needs --provider azure")

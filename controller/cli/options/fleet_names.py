@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from click.shell_completion import CompletionItem
 
+from controller.cli.options.definitions import DEFAULT_SPECS
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
@@ -35,7 +37,7 @@ def complete_fleets(
     context: click.Context, _parameter: click.Parameter, typed: str
 ) -> list[CompletionItem]:
     """Return the fleet names that start with the typed text."""
-    given: Any = context.params.get("paths") or os.environ.get("EVENKEEL_SPECS", "specs/")
+    given: Any = context.params.get("paths") or os.environ.get("EVENKEEL_SPECS", DEFAULT_SPECS)
     paths = given.split(os.pathsep) if isinstance(given, str) else given
     return [CompletionItem(name) for name in names_in(paths) if name.startswith(typed)]
 

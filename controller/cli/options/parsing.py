@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from controller.formats.jsonpath import Path
 
 _FLEET_KINDS = frozenset({"fleet", "fleets"})
-_INSTANCE = re.compile(r"instances?/(?:(.+)/)?((?!instances?-)([^/]+)-\d+)")
+_INSTANCE = re.compile(r"(instances?|vms?)/(?:(.+)/)?((?!\1-)([^/]+)-\d+)")
 EVENT_TYPES = ("Normal", "Warning")
 
 
@@ -35,22 +35,22 @@ def read_name(_context: click.Context, _parameter: click.Parameter, given: str) 
 
 
 def read_subject(_context: click.Context, _parameter: click.Parameter, given: str) -> str:
-    """Return ``FLEET`` or ``FLEET/INSTANCE``. ``instance/web-000001`` is accepted, too, like ``get -o name`` prints it."""
+    """Return ``FLEET``, ``VM`` or ``FLEET/VM``. ``instance/web-000001`` is accepted, too, like ``get -o name`` prints it."""
     found = _INSTANCE.fullmatch(given.strip().lower())
-    return f"{found[1] or found[3]}/{found[2]}" if found else _without_kind(given)
+    return f"{found[2] or found[4]}/{found[3]}" if found else _without_kind(given)
 
 
 def read_instances(
     context: click.Context, parameter: click.Parameter, given: tuple[str, ...]
 ) -> tuple[tuple[str, str], ...]:
-    """Return the fleet and the name of each instance, given as in ``read_subject``. Raises ``click.BadParameter``."""
+    """Return the fleet and the name of each VM, given as in ``read_subject``; the fleet can be empty. Raises ``click.BadParameter``."""
     found = [read_subject(context, parameter, one).rpartition("/") for one in given]
-    for (fleet, _, instance), text in zip(found, given, strict=True):
-        if not fleet or not instance:
+    for (fleet, slash, name), text in zip(found, given, strict=True):
+        if not name or (slash and not fleet):
             raise click.BadParameter(
-                f"{text[:200]!r} names no instance; write FLEET/INSTANCE, such as web/web-000003"
+                f"{text[:200]!r} names no VM; write VM or FLEET/VM, such as web/web-000003"
             )
-    return tuple((fleet, instance) for fleet, _, instance in found)
+    return tuple((fleet, name) for fleet, _, name in found)
 
 
 def _without_kind(given: str) -> str:

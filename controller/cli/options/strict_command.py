@@ -9,8 +9,10 @@ from itertools import pairwise, takewhile
 from typing import TYPE_CHECKING
 
 import click
+from click.core import ParameterSource
 
 from controller.cli.config.settings import settings_of
+from controller.cli.options.definitions import DEFAULT_SPECS, SPEC_ARGUMENTS
 from controller.cli.output.standard_output import HelpAsOutput
 
 if TYPE_CHECKING:
@@ -46,8 +48,9 @@ class StrictCommand(HelpAsOutput):
             self._check_empty(ctx, args)
         rest = super().parse_args(ctx, args)
         if not ctx.resilient_parsing:
-            _check_paths(ctx)
             _check_variables(ctx)
+            _join_paths(ctx)
+            _check_paths(ctx)
         return rest
 
     def _check_missing_values(self, ctx: click.Context, args: list[str]) -> None:
@@ -78,11 +81,28 @@ class StrictCommand(HelpAsOutput):
                 raise click.UsageError(
                     f"{_name_of(parameter)} is empty. Is a variable in the command not set?", ctx
                 )
-            if parameter.name == _SPECS and any(one and not one.strip("/") for one in values):
+            is_specs = parameter.name in {_SPECS, SPEC_ARGUMENTS}
+            if is_specs and any(isinstance(one, str) and not one.strip("/") for one in values):
                 raise click.UsageError(
                     f"{_name_of(parameter)} is the whole file system. Is a variable in the command not set?",
                     ctx,
                 )
+
+
+def _join_paths(ctx: click.Context) -> None:
+    """Treat paths that are given as arguments like ``--specs`` on the command line."""
+    if SPEC_ARGUMENTS not in ctx.params:
+        return
+    arguments, source = ctx.params.pop(SPEC_ARGUMENTS), ctx.get_parameter_source(_SPECS)
+    if arguments:
+        options = ctx.params[_SPECS] if source is ParameterSource.COMMANDLINE else ()
+        ctx.params[_SPECS] = (*arguments, *options)
+        ctx.set_parameter_source(_SPECS, ParameterSource.COMMANDLINE)
+    elif source is ParameterSource.DEFAULT and not os.path.lexists(DEFAULT_SPECS.rstrip("/")):
+        raise click.UsageError(
+            f"there is no {DEFAULT_SPECS} here. Name your specs as PATH, with --specs or in EVENKEEL_SPECS",
+            ctx,
+        )
 
 
 def _check_paths(ctx: click.Context) -> None:

@@ -4,14 +4,23 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.acceptance.accepted_specs import key_of
+from controller.core.model.serials import serial_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from controller.spec.values import Fleet
+
+
+class FleetVms(NamedTuple):
+    """A fleet with the names of its VMs in lower case; None if they could not be read."""
+
+    label: str
+    name: str
+    vms: frozenset[str] | None
 
 
 def forms_of(name: str, key: str) -> tuple[str, str, str]:
@@ -32,3 +41,20 @@ def labelled(fleets: Iterable[Fleet]) -> tuple[Fleet, ...]:
     fleets = tuple(fleets)
     labels = unique_labels({key_of(fleet): fleet.name for fleet in fleets})
     return tuple(replace(fleet, label=labels[key_of(fleet)]) for fleet in fleets)
+
+
+def creator_of(vm: str) -> str:
+    """Return the name of the fleet that gives its VMs such a name; empty if none does."""
+    return "" if serial_of(vm) is None else vm.rpartition("-")[0]
+
+
+def fleet_of_vm(vm: str, fleets: Sequence[FleetVms]) -> list[str]:
+    """Return the labels of the fleets that a VM's name can refer to.
+
+    A VM can be adopted under any name, so the fleets that have it decide. A fleet that gives such names counts if it
+    could not be read, or if no fleet has the VM any more.
+    """
+    creators = [one for one in fleets if one.name == creator_of(vm)]
+    having = [one for one in fleets if one.vms is not None and vm in one.vms]
+    found = [*having, *(one for one in creators if one.vms is None or not having)]
+    return list(dict.fromkeys(one.label for one in found))

@@ -1,0 +1,105 @@
+"""Finds the fleet of a VM that is named without it, as in an alert or in the Azure portal."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.cli.handlers.daemon_client import Server, known_fleets, objects, reasons_in
+from controller.cli.handlers.load_specs import forms_of, read_specs
+from controller.cli.handlers.observe_fleets import Prepared, observe_prepared
+from controller.cli.handlers.open_provider import open_provider
+from controller.cli.output.exit_codes import CommandError
+from controller.core.acceptance.labels import FleetVms, fleet_of_vm
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.cli.handlers.load_specs import Loaded
+    from controller.cli.options.definitions import ProviderOptions
+
+
+def with_fleets(
+    vms: Sequence[tuple[str, str]],
+    paths: Sequence[str],
+    source: ProviderOptions,
+    server: str | None,
+) -> tuple[tuple[str, str], ...]:
+    """Return pairs of a fleet and a VM, with each empty fleet filled in. Raises ``CommandError``."""
+    if all(fleet for fleet, _ in vms):
+        return tuple(vms)
+    fleets = _at_daemon(server) if server else _at_provider(read_specs(paths), source)
+    return tuple((fleet or _fleet_of(name, fleets), name) for fleet, name in vms)
+
+
+def with_fleet(
+    subject: str, paths: Sequence[str], source: ProviderOptions, server: str | None
+) -> str:
+    """Return ``FLEET/VM`` for the name of a VM, and anything else as it is. The name of a fleet takes precedence."""
+    if server:
+        listed = objects(Server(server).listing("fleets", fleet=subject)["items"])
+        if any(subject == one.get("name") for one in listed):
+            return subject
+        fleets = _at_daemon(server)
+    else:
+        specs = read_specs(paths)
+        if any(subject in forms_of(one) for one in specs.fleets):
+            return subject
+        fleets = _at_provider(specs, source)
+    if any(subject == one.name for one in fleets):
+        return subject
+    fleet = _find(subject, fleets)
+    return f"{fleet}/{subject}" if fleet else subject
+
+
+def _fleet_of(name: str, fleets: Sequence[FleetVms]) -> str:
+    if any(name == one.name for one in fleets):
+        raise CommandError(f"{name} is a fleet, not a VM", hint=f"write {name}/VM")
+    if fleet := _find(name, fleets):
+        return fleet
+    unknown = ", ".join(one.label for one in fleets if one.vms is None)
+    raise CommandError(
+        f"no fleet has a VM {name}" + (f", but {unknown} could not be read" if unknown else ""),
+        hint=known_fleets([{"label": one.label} for one in fleets]) if fleets else "",
+    )
+
+
+def _find(name: str, fleets: Sequence[FleetVms]) -> str:
+    found = fleet_of_vm(name, fleets)
+    if len(found) > 1:
+        forms = ", ".join(f"{label}/{name}" for label in found)
+        raise CommandError(
+            f"several fleets may have a VM {name}", hint=f"name one of them: {forms}"
+        )
+    return found[0] if found else ""
+
+
+def _at_provider(specs: Loaded, source: ProviderOptions) -> list[FleetVms]:
+    names: dict[str, frozenset[str]] = {}
+    if specs.fleets:
+        with open_provider(source, read_only=True, fleets=specs.fleets) as composition:
+            prepared = Prepared(specs.fleets, (), faulty=False)
+            result, _ = composition.run(observe_prepared(prepared, composition))
+        for view in result.fleet_views:
+            fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
+            names[fleet.title] = frozenset(one.name.lower() for one in observed.members)
+    return [
+        *(FleetVms(one.title, one.name, names.get(one.title)) for one in specs.fleets),
+        *(FleetVms(one.name, one.name, None) for one in specs.broken if one.name),
+    ]
+
+
+def _at_daemon(url: str) -> list[FleetVms]:
+    server = Server(url)
+    fleets, vms = server.listing("fleets"), server.listing("instances")
+    missing = reasons_in(vms, "missing")
+    names: dict[str, set[str]] = {}
+    for vm in objects(vms["items"]):
+        names.setdefault(str(vm.get("fleet")), set()).add(str(vm.get("name")).lower())
+    labels = {
+        str(one.get("label", one.get("name"))): str(one.get("name"))
+        for one in objects(fleets["items"])
+    }
+    return [
+        FleetVms(label, name, None if label in missing else frozenset(names.get(label, ())))
+        for label, name in labels.items()
+    ]
