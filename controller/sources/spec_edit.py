@@ -16,6 +16,7 @@ from controller.sources.first_boot_files import read_referenced_file
 from controller.sources.git_activity import find_repository
 from controller.sources.links import CONFIG_MAP_LINK, links_on
 from controller.spec.compile import compile_specs
+from controller.spec.model.fleet import PAUSE_REASON, PAUSED_BY
 from controller.spec.yaml.edit import EditError, set_value
 from controller.spec.yaml.secrets import MASK, SpecLines
 from controller.spec.yaml.source import SourceFile
@@ -67,8 +68,22 @@ def is_pipe(file: str) -> bool:
     return file == "-" or file.startswith(("/dev/fd/", "/dev/stdin", "/proc/"))
 
 
-def edit_value(fleet: Fleet, path: FieldPath, value: Value) -> SpecEdit:
-    """Return the edit that sets one value in the spec of a fleet; None removes it. Raises ``EditError``."""
+def pause_annotations(person: str, reason: str) -> tuple[tuple[FieldPath, Value], ...]:
+    """Return the fields that say who has paused a fleet, and why. An empty text removes its field."""
+    texts = {PAUSED_BY: person, PAUSE_REASON: reason}
+    return tuple(
+        (("metadata", "annotations", name), _one_line(text) or None) for name, text in texts.items()
+    )
+
+
+def _one_line(text: str) -> str:
+    return " ".join("".join(letter if letter.isprintable() else " " for letter in text).split())
+
+
+def edit_value(
+    fleet: Fleet, path: FieldPath, value: Value, *more: tuple[FieldPath, Value]
+) -> SpecEdit:
+    """Return the edit that sets a value in the spec of a fleet, and ``more``; None removes one. Raises ``EditError``."""
     file = fleet.source.rpartition(":")[0]
     if is_pipe(file):
         raise EditError("a spec from a pipe cannot be edited", "name its file with --specs")
@@ -76,15 +91,22 @@ def edit_value(fleet: Fleet, path: FieldPath, value: Value) -> SpecEdit:
         content = read_limited(Path(file), MAX_BYTES)
     except OSError as error:
         raise EditError(f"{file} cannot be read: {error.strerror}") from error
-    return edit_source(SourceFile(file, content), fleet, path, value, read_referenced_file)
+    return edit_source(SourceFile(file, content), fleet, path, value, read_referenced_file, *more)
 
 
 def edit_source(
-    source: SourceFile, fleet: Fleet, path: FieldPath, value: Value, read: ReadFile
+    source: SourceFile,
+    fleet: Fleet,
+    path: FieldPath,
+    value: Value,
+    read: ReadFile,
+    *more: tuple[FieldPath, Value],
 ) -> SpecEdit:
     """Like ``edit_value``, for a file that was already read, such as one of a commit."""
     try:
-        after = set_value(source.content, _line_of(source, fleet, read), path, value)
+        after, line = source.content, _line_of(source, fleet, read)
+        for field, wanted in ((path, value), *more):
+            after = set_value(after, line, field, wanted)
         edited = compiled_fleet(
             SourceFile(source.path, after), fleet, read, "the spec would be invalid"
         )

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from controller.sources.first_boot_files import read_referenced_file
-from controller.sources.spec_edit import SpecEdit, compiled_fleet, edit_source
+from controller.sources.spec_edit import SpecEdit, compiled_fleet, edit_source, pause_annotations
 from controller.spec.model.fleet import APPROVE
 from controller.spec.yaml.edit import EditError, set_value
 from controller.spec.yaml.source import LINE_BREAK, SourceFile
@@ -81,6 +81,7 @@ class Placement:
         is_paused = known.suspended if known else _PAUSED.search(decode_text(old))
         if is_paused and not fleet.suspended and _is_silent_on_pause(fleet, content):
             yield _SUSPEND, True
+            yield from pause_annotations(known.paused_by, known.pause_reason) if known else ()
         given = (fleet.approval or "").split()
         tokens = (known.approval or "").split() if known else ()
         if kept := [one for one in tokens if self.is_token_of(fleet, one) and one not in given]:

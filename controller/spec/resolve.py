@@ -12,7 +12,7 @@ from controller.spec.azure.local_disks import keeps_data_on_host
 from controller.spec.azure.vm import vm_properties
 from controller.spec.digest import fingerprints, sha256
 from controller.spec.missing import still_missing
-from controller.spec.model.fleet import APPROVE
+from controller.spec.model.fleet import APPROVE, PAUSE_REASON, PAUSED_BY
 from controller.spec.model.names import parse_time
 from controller.spec.model.windows import (
     DAYS,
@@ -105,6 +105,8 @@ def resolve(document: FleetDocument, origin: Origin, payloads: Mapping[Path, str
         source=origin.place,
         deletion_hold_minutes=spec.deletion_hold_minutes,
         suspended=spec.suspend is True,
+        paused_by=document.metadata.annotations.get(PAUSED_BY, ""),
+        pause_reason=document.metadata.annotations.get(PAUSE_REASON, ""),
         suspensions=() if isinstance(spec.suspend, bool) else _suspensions(spec.suspend),
         absent=spec.state == "Absent",
         manage_locks=spec.protection.manage_locks,

@@ -561,6 +561,7 @@ class Fleet:
     changes, ``suspensions`` stop single processes. ``absent``: the fleet is deleted as
     ``deletion_policy`` says, after the spec has requested it for ``deletion_hold_minutes``.
     ``manage_locks``: create an Azure lock for each protected instance. ``backup_policy`` is an ARM id, or empty.
+    ``paused_by`` and ``pause_reason`` explain ``suspended``; each is empty if unknown.
 
     Three values are not part of the spec: ``revision`` is the revision that it was read from,
     ``in_force_since`` is the time since which it has been in force without interruption (None: no
@@ -603,6 +604,8 @@ class Fleet:
     data_collection_rules: tuple[str, ...] = ()
     backup_policy: str = ""
     label: str = field(default="", compare=False)
+    paused_by: str = ""
+    pause_reason: str = ""
     is_frozen: bool = False
     inherited: tuple[tuple[str, str], ...] = field(default=(), compare=False)
     """The fields that are from ``spec.defaults``, each with its file."""

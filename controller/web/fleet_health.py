@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
-from controller.core.protection.suspension import SUSPENDED_FLEET
+from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe_all
 from controller.core.status.inability import DRY_RUN
 from controller.core.status.spec_match import (
@@ -186,7 +186,7 @@ def _observed_only(state: FleetState) -> FleetHealth:
     if fleet is not None and fleet.absent:
         message = "the spec has `state: Absent` and `deletionPolicy: Retain`; the VMs are kept"
         return FleetHealth(HealthLevel.SUSPENDED, "Retained", message)
-    return FleetHealth(HealthLevel.SUSPENDED, "Suspended", SUSPENDED_FLEET)
+    return FleetHealth(HealthLevel.SUSPENDED, "Suspended", describe_pause(fleet) if fleet else "")
 
 
 def _blocked(state: FleetState, plan: Plan) -> FleetHealth:

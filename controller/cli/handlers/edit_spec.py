@@ -60,7 +60,7 @@ def edit_errors() -> Iterator[None]:
 def edit_spec(options: CommandOptions, fleet: Fleet, change: SpecChange) -> int:
     """Change one value of a spec, print the result, and return the exit code. Raises ``CommandError``."""
     with edit_errors():
-        edit = as_daemon_reads(options, edit_value(fleet, change.path, change.value))
+        edit = as_daemon_reads(options, edit_value(fleet, change.path, change.value, *change.more))
     if not change.is_needed:
         edit = replace(edit, before=edit.after, fleet=fleet)
     check_edit(options, edit)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from controller.cli.output.exit_codes import CommandError
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.protection.approval_tokens import is_token_of
 from controller.engine.actions.spec_changes import approving, pausing, resuming
+from controller.engine.system.users import person_of
 
 if TYPE_CHECKING:
     from controller.cli.handlers.preview import Preview
@@ -25,7 +27,8 @@ def set_paused(options: CommandOptions, name: str, *, paused: bool) -> int:
     """Run ``pause`` or ``resume``, and return the exit code. Raises ``CommandError``."""
     fleet = select_one(options.load_specs(name), name)
     with edit_errors():
-        change = pausing(fleet) if paused else resuming(fleet)
+        person, reason = person_of(os.environ), options.recording.reason
+        change = pausing(fleet, person, reason) if paused else resuming(fleet)
     return edit_spec(options, fleet, change)
 
 

@@ -13,7 +13,7 @@ from controller.cli.output.screen import Paint
 from controller.cli.output.suggested_command import suggested_command
 from controller.cli.output.zone_picture import current_rows, draw
 from controller.core.model.events import EventReason
-from controller.core.protection.suspension import SUSPENDED_FLEET
+from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe_all
 from controller.core.status.observed_events import failure_text, observed_events
 from controller.formats.views import cost as costs
@@ -94,7 +94,7 @@ def sections_of(
     if plan.approval and not plan.approval.given:
         printed[plan.approval.why] = "see Blocked"
     if fleet_view.observed_fleet.fleet.suspended and not frozen:
-        printed[SUSPENDED_FLEET] = "see Blocked"
+        printed[describe_pause(fleet_view.observed_fleet.fleet)] = "see Blocked"
     work = disruption_lines(PlanView(plan, fleet_view.observed_fleet), screen)
     now = fleet_view.observed_fleet.observed.observed_at
     problems = problem_lines(fleet_view.status.problems, now, screen)
@@ -264,7 +264,7 @@ def _blocked(fleet_view: FleetView, screen: Screen, command: str, *, frozen: boo
     plan = fleet_view.plan
     texts = ["all changes, because the fleet is frozen (see above)"] if frozen else []
     if fleet_view.observed_fleet.fleet.suspended and not frozen:
-        texts = ["all changes, because the fleet is suspended by its spec"]
+        texts = [f"all changes, because {describe_pause(fleet_view.observed_fleet.fleet)}"]
     lines = [screen.wrap(one, "    ", first="  ! ") for one in texts + blocked_sentences(plan)]
     if plan.approval and not plan.approval.given:
         view = PlanView(plan, fleet_view.observed_fleet)

@@ -27,6 +27,17 @@ _PLURAL = frozenset({Process.CREATE, Process.DELETE})
 SUSPENDED_FLEET = "the fleet is suspended by its spec: it is observed but not changed"
 
 
+def describe_pause(fleet: Fleet) -> str:
+    """``the fleet is paused by ana: network outage``; empty unless the whole fleet is suspended."""
+    if not fleet.suspended:
+        return ""
+    if not (fleet.paused_by or fleet.pause_reason):
+        return SUSPENDED_FLEET
+    who = f" by {fleet.paused_by}" if fleet.paused_by else ""
+    why = fleet.pause_reason or "it is observed but not changed"
+    return f"the fleet is paused{who}: {why}"
+
+
 def active(fleet: Fleet, process: Process, now: datetime) -> Suspension | None:
     """The suspension of a process that is in force at ``now``; None if there is none."""
     return next(

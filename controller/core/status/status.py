@@ -19,7 +19,7 @@ from controller.core.model.existing_set import as_it_exists
 from controller.core.model.phrases import counted, planned_changes
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
-from controller.core.protection.suspension import SUSPENDED_FLEET, active
+from controller.core.protection.suspension import active, describe_pause
 from controller.core.rollout import rollout_notes
 from controller.core.status.sla import Sla, compute_sla
 from controller.core.status.spec_match import (
@@ -276,7 +276,9 @@ def _spread(fleet: Fleet, observed: Observed, plan: Plan) -> Condition:
 
 def _frozen(fleet: Fleet, plan: Plan) -> Condition:
     if fleet.suspended:
-        return Condition("Frozen", ConditionStatus.TRUE, Prevented.SUSPENDED.value, SUSPENDED_FLEET)
+        return Condition(
+            "Frozen", ConditionStatus.TRUE, Prevented.SUSPENDED.value, describe_pause(fleet)
+        )
     return _blocked_by("Frozen", plan.blocked, _FREEZES, "not frozen")
 
 

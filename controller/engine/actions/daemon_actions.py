@@ -319,15 +319,19 @@ def _edit_of(
         except EditError as error:
             by_hand = f"{error.message}. Make this edit where the spec comes from."
     if by_hand:
-        return edit_source(source, fleet, change.path, change.value, read), change.what, by_hand
-    return edit_value(fleet, change.path, change.value), change.what, ""
+        return (
+            edit_source(source, fleet, change.path, change.value, read, *change.more),
+            change.what,
+            by_hand,
+        )
+    return edit_value(fleet, change.path, change.value, *change.more), change.what, ""
 
 
 def _change(request: ActionRequest, state: FleetState, fleet: Fleet) -> spec_changes.SpecChange:
     if request.action is ActionName.SCALE:
         return spec_changes.scaling(fleet, request.pool, request.replicas)
     if request.action is ActionName.PAUSE:
-        return spec_changes.pausing(fleet)
+        return spec_changes.pausing(fleet, request.person.name, request.reason)
     if request.action is ActionName.RESUME:
         return spec_changes.resuming(fleet)
     token = waiting_token(state)

@@ -11,6 +11,7 @@ from controller.engine.audit.recorded_provider import AuditContext
 from controller.engine.audit.trail import TrailError
 from controller.formats.text import time_text
 from controller.formats.views.phrases import counted
+from controller.sources.spec_edit import pause_annotations
 from controller.spec.model.fleet import APPROVE
 from controller.spec.yaml.edit import EditError
 
@@ -31,7 +32,8 @@ SUSPEND: Path = ("spec", "suspend")
 class SpecChange:
     """A new value for one field of a spec. ``action`` is the command, ``what`` says what it does in the audit trail.
 
-    ``is_needed`` is False if the spec already means the same, although it may be written differently.
+    ``is_needed`` is False if the spec already means the same, although it may be written differently. ``more`` are
+    other fields that change with it.
     """
 
     action: str
@@ -39,17 +41,24 @@ class SpecChange:
     value: Value
     what: str
     is_needed: bool = True
+    more: tuple[tuple[Path, Value], ...] = ()
 
 
-def pausing(fleet: Fleet) -> SpecChange:
+def pausing(fleet: Fleet, person: str = "", reason: str = "") -> SpecChange:
     """Return the change that stops all changes of a fleet. Raises ``EditError``."""
     if fleet.suspensions:
         raise EditError(
             f"spec.suspend of {fleet.title} lists single processes, which a pause would overwrite",
             f"replace the list in {fleet.source} by `suspend: true`",
         )
+    more = pause_annotations(person, reason)
     return SpecChange(
-        "pause", SUSPEND, value=True, what="pauses the fleet", is_needed=not fleet.suspended
+        "pause",
+        SUSPEND,
+        value=True,
+        what="pauses the fleet",
+        is_needed=not fleet.suspended,
+        more=more,
     )
 
 
@@ -60,7 +69,9 @@ def resuming(fleet: Fleet) -> SpecChange:
             f"{fleet.title} is not paused, but spec.suspend lists single processes",
             f"they resume at their times, or when you remove them from {fleet.source}",
         )
-    return SpecChange("resume", SUSPEND, None, "resumes the fleet", fleet.suspended)
+    return SpecChange(
+        "resume", SUSPEND, None, "resumes the fleet", fleet.suspended, pause_annotations("", "")
+    )
 
 
 def approving(fleet: Fleet, token: str) -> SpecChange:

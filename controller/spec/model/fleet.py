@@ -36,6 +36,8 @@ KIND = "Fleet"
 DEFAULTS_KIND = "FleetDefaults"
 MAX_DEFAULTS = 8
 APPROVE = "evenkeel/approve"
+PAUSED_BY, PAUSE_REASON = "pause.evenkeel/by", "pause.evenkeel/reason"
+"""Not below ``evenkeel/``, where daemons of earlier versions refuse names that they do not know."""
 _OLD_SET = arm_id(
     "a scale set or an availability set", "virtualMachineScaleSets", "availabilitySets"
 )
@@ -49,7 +51,7 @@ class Metadata(SpecModel):
     labels: dict[str, str] = Field(default_factory=dict)
     """Labels for `--selector` and the filter of the status page."""
     annotations: dict[str, str] = Field(default_factory=dict)
-    """`evenkeel/approve` contains the token that approves a plan."""
+    """`evenkeel/approve` contains the token that approves a plan. `pause.evenkeel/by` and `pause.evenkeel/reason` say who has set `suspend: true`, and why."""
 
 
 Feature = Literal["DedicatedHosts", "SpecialtySizes", "UltraDisks", "WriteAccelerator"]

@@ -65,7 +65,8 @@ class _Node:
 def set_value(content: bytes, line: int, path: Path, value: Value) -> bytes:
     """Return a spec file in which the document at ``line`` has ``value`` at ``path``. Raises ``EditError``.
 
-    Mappings that are missing on the path are added. The result is parsed again to prove that nothing else has changed.
+    Mappings that are missing on the path are added, and one that loses its last field is removed.
+    The result is parsed again to prove that nothing else has changed.
     """
     wanted = _documents(content)
     number = max((at for at, (start, _) in enumerate(wanted) if start <= line), default=0)
@@ -100,6 +101,8 @@ def _has_only_this_change(
         parent = parent[step] if isinstance(step, int) else parent.setdefault(step, {})
     if value is None:
         parent.pop(path[-1], None)
+        if not parent and len(path) > 1:
+            return _has_only_this_change(edited, before, number, path[:-1], None)
     else:
         parent[path[-1]] = value
     try:
@@ -130,7 +133,7 @@ def _parse(text: str) -> list[_Node]:
 
 def _edited(text: str, root: _Node, path: Path, value: Value) -> str:
     is_json = root.is_flow and any(key.style == '"' for key in root.children[:1])
-    parent, node, index = root, root, 0
+    node, entries = root, []
     for depth, step in enumerate(path):
         found = node.index_of(step)
         if found is None and value is None:
@@ -140,11 +143,15 @@ def _edited(text: str, root: _Node, path: Path, value: Value) -> str:
             if not isinstance(node.event, yaml.MappingStartEvent) or depth + len(names) < len(path):
                 raise EditError(f"there is no {format_path(path[: depth + 1])}", _BY_HAND)
             return _added(text, node, names, value, is_json=is_json)
-        parent, node, index = node, node.children[found], found
+        entries.append((node, found))
+        node = node.children[found]
     if not isinstance(node.event, yaml.ScalarEvent) or node.style in {"|", ">"}:
         raise EditError(f"{format_path(path)} is not a single value on one line", _BY_HAND)
     if value is None:
-        return _removed(text, parent, index)
+        # An empty mapping would be read as null.
+        while len(entries) > 1 and entries[-1][1] == len(entries[-1][0].children) - 1 == 1:
+            entries.pop()
+        return _removed(text, *entries[-1])
     quote = '"' if is_json else node.style
     return text[: node.start] + _written(value, quote) + text[node.end :]
 

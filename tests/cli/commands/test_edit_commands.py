@@ -51,6 +51,7 @@ def test_pause_and_resume_restore_the_file(shell: Shell) -> None:
     assert "is unchanged" in shell.run("pause", "web").out
     shell.run("reconcile", "specs")
     assert count(shell) == 0
+    assert ": outage" in shell.run("describe", "web").out.partition("the fleet is paused by ")[2]
     assert "Plan: 1 to add" in shell.run("resume", "web").out
     assert text(shell) == before
     assert [(one["because"][0]["why"], one["result"]["outcome"]) for one in changes(shell)] == [
