@@ -234,6 +234,10 @@ def format_records(records: Iterable[DisruptionRecord]) -> str:
 
 def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
     """Return the records on the scale set. If it has lost that of a requested quarantine, its drain is requested again."""
+    return observed.cached(LEAVING, lambda: _read_records(observed))
+
+
+def _read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
     now = observed.observed_at
     stored = tuple(
         replace(

@@ -159,6 +159,7 @@ class DisruptionChecker(InvariantChecker):
             if ref == world.refs[0]:
                 self.images_that_worked.add(str(vms[name].image_version))
         old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
+        set_tags = self.tags_of(ref)
         return Moment(
             at=world.now,
             vms=vms,
@@ -167,8 +168,8 @@ class DisruptionChecker(InvariantChecker):
             drained=frozenset(name for name, vm in vms.items() if self._is_drained(vm)),
             disruption_records=self.disruption_records_of(ref),
             progress=self.progress_of(ref),
-            set_tags=self.tags_of(ref),
-            roles=roles_of(vms.values(), self.tags_of(ref)),
+            set_tags=set_tags,
+            roles=roles_of(vms.values(), set_tags),
             old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
         )
 

@@ -39,6 +39,13 @@ class Ending:
         self.changed_at: dict[str, float] = {}
         self.began = float("inf")
 
+    @property
+    def idle_seconds(self) -> float:
+        """For how long no VM has changed and no person has acted; 0 until the faults end."""
+        if self._world.faults_enabled or not self.changed_at:
+            return 0.0
+        return self._world.now - max(self.changed_at.values())
+
     async def converge(self) -> float | None:
         """End the faults, and wait until all fleets match their specs. Return the seconds; None after a violation.
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
+from controller.engine.lease.held_leases import LeaseTimes
 from providers.errors import OutcomeUnknown, Transient
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
@@ -18,6 +19,19 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _CALL_SECONDS = 4.0
+
+
+@dataclass(frozen=True, slots=True)
+class SlowWhenIdle(LeaseTimes):
+    """Lease times with which daemons list the leases less often while they wait after the faults. They renew as usual."""
+
+    idle_seconds: Callable[[], float] = float
+
+    @property
+    def poll_seconds(self) -> float:
+        """Grows with the idle time, up to the length of a lease."""
+        usual = LeaseTimes(self.lease_seconds).poll_seconds
+        return max(usual, min(self.idle_seconds() / 12, self.lease_seconds))
 
 
 @dataclass(slots=True)

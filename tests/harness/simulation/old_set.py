@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import MIGRATE_TO
@@ -21,6 +22,7 @@ _NIC = {"name": "nic", "properties": {"ipConfigurations": [_ADDRESS]}}
 _AGE_SECONDS = 100 * 86_400.0
 
 
+@cache
 def old_ref(ref: ScaleSetRef) -> ScaleSetRef:
     """Return the old set of a fleet."""
     return replace(ref, name=f"old{ref.name}")

@@ -23,7 +23,6 @@ from controller.core.model.prices import PricedVm, Prices
 from controller.core.model.tags import HOLD
 from controller.core.model.waves import Policy, Wave
 from controller.engine.daemon import service, worker
-from controller.engine.lease.held_leases import LeaseTimes
 from controller.engine.metric_sources import sampler
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.observe.waves import WaveReader
@@ -44,6 +43,7 @@ from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.emulated_arm import EmulatedArm
 from tests.harness.simulation.ending import Ending
 from tests.harness.simulation.events import Events
+from tests.harness.simulation.faulty_leases import SlowWhenIdle
 from tests.harness.simulation.hooks import SimulatedHooks
 from tests.harness.simulation.invariants import outcomes
 from tests.harness.simulation.lasting import LastingConditions
@@ -131,7 +131,7 @@ class World:
         self.last_late_arrival = 0.0
         self._arm = EmulatedArm(self) if options.arm else None
         self.table = LeaseTable(clock)
-        self.terms = LeaseTimes(options.lease_seconds)
+        self.terms = SlowWhenIdle(options.lease_seconds, lambda: self.ending.idle_seconds)
         self.repository = SpecRepository()
         self.second_repository = SpecRepository(error=SourceErrorCode.EMPTY)
         self.checker = DisruptionChecker(self)
@@ -215,9 +215,7 @@ class World:
 
     def least_pause(self, fraction: float) -> float:
         """Return the least time between passes: after the faults it grows while nothing happens, so that waiting is cheap."""
-        if self.faults_enabled or self.now < self.ending.began:
-            return self.options.pace * (1 + fraction / 4)
-        idle = self.now - max(self.ending.began, *self.ending.changed_at.values())
+        idle = self.ending.idle_seconds
         return max(self.options.pace * (1 + fraction / 4), min(idle / 4, _LONGEST_PAUSE))
 
     def _next_pass(
