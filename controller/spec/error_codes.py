@@ -1,7 +1,7 @@
 """Stable codes of errors in specs, with a short description of each.
 
-A code never changes its meaning and is never reused. ``docs/reference/errors.md`` has the same table; a test compares
-them. The first two digits are the group: EK00 files, EK01 YAML, EK02 fields, EK03 names and identity, EK04
+A code never changes its meaning and is never reused. ``make golden`` writes ``docs/reference/errors.md`` from
+this file. The first two digits are the group: EK00 files, EK01 YAML, EK02 fields, EK03 names and identity, EK04
 placement, EK05 sizes and Spot, EK06 template, EK07 protection and guards, EK08 autoscaling, EK09
 parameters that Flexible orchestration does not support.
 """

@@ -7,12 +7,10 @@ from textwrap import wrap
 from providers import errors
 from providers.azure_errors import AZURE_ERRORS, AzureError, explained_error
 
-MARK = "<!-- errors -->"
-
 MEANINGS: dict[type[errors.ProviderError], tuple[str, str]] = {
     errors.Locked: (
         "Locked",
-        "Evenkeel sends no change for a locked resource and chooses other VMs if it can; the plan names the lock's scope. It never removes a lock.",
+        "Evenkeel sends no change for a locked resource and chooses other VMs if it can; the plan names the lock's scope.",
     ),
     errors.Throttled: (
         "Too many requests",
@@ -104,7 +102,7 @@ def _part(title: str, what: str, rows: list[Row]) -> str:
     """One section: the reaction, errors with a remedy as a table, then the other errors."""
     advised = [f"| {error} | {cause} | {cure} |" for error, cause, cure in rows if cure]
     others = [error for error, _cause, cure in rows if not cure]
-    lines = [f"### {title}", "", *wrap(what, 136), ""]
+    lines = [f"## {title}", "", *wrap(what, 136), ""]
     if advised:
         lines += ["| Azure's error | cause | what to do |", "|---|---|---|", *advised, ""]
     if others:

@@ -8,7 +8,6 @@ from datetime import timedelta
 import pytest
 
 from controller.cli.handlers import daemon_client
-from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model import availability, serials, tags, unavailable_offerings
 from controller.core.model.availability import (
     FAILED_OR_EVICTED,
@@ -16,7 +15,6 @@ from controller.core.model.availability import (
     UNHEALTHY_PHASES,
     Phase,
 )
-from controller.core.model.reasons import Prevented
 from controller.core.placement.spread import _CRITERIA
 from controller.core.protection import limits
 from controller.core.requeue import next_observation
@@ -24,7 +22,6 @@ from controller.core.scaling import batches
 from controller.engine import reconciler
 from controller.engine.audit import trail_files
 from controller.engine.daemon import last_good_specs
-from controller.formats.views.remedies import FROZEN, PREVENTED
 from controller.spec.values import Limits
 from controller.spec.yaml import text as text_limits
 from providers import encodings
@@ -75,20 +72,6 @@ def test_unhealthy_phases_are_named() -> None:
     before = (DOCS / "concepts/overview.md").read_text().partition(" VMs count as unhealthy")[0]
     sentence = before.rpartition("\n\n")[2]
     assert {Phase(word) for word in re.findall(r"`(\w+)`", sentence)} == UNHEALTHY_PHASES
-
-
-def test_every_obstacle_is_listed() -> None:
-    """The table has all reasons for blocked changes, in the order of the code, with the program's advice."""
-    found = table("reference/reasons.md", "Why something is blocked")
-    assert list(found) == [one.value for one in Prevented]
-    assert {word: cells[1] for word, cells in found.items()} == PREVENTED
-
-
-def test_every_freeze_is_listed() -> None:
-    """The table has all reasons for frozen fleets, in the order of the code, with the program's advice."""
-    found = table("reference/reasons.md", "Frozen fleets")
-    assert list(found) == [one.value for one in FreezeReason]
-    assert {word: cells[1] for word, cells in found.items()} == FROZEN
 
 
 def test_every_tag_is_listed() -> None:

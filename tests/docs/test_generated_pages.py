@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import dataclasses
-import os
 from typing import TYPE_CHECKING
 
 import pytest
@@ -12,7 +11,9 @@ import pytest
 from controller.cli.output.exit_codes import Exit
 from controller.spec import values
 from tests.docs.commands_reference import commands_reference
-from tests.docs.pages import DOCS, ROOT, rows
+from tests.docs.generated import check_page, check_parts
+from tests.docs.pages import ROOT, rows
+from tests.docs.reference_tables import TABLES
 from tests.docs.spec_reference import AT_VALIDATION, field_paths, spec_reference
 
 if TYPE_CHECKING:
@@ -33,10 +34,13 @@ UNUSED = {
 )
 def test_page_is_current(page: str, make: Callable[[], str]) -> None:
     """The page is up to date; EVENKEEL_UPDATE_GOLDEN=1 rewrites it."""
-    path = DOCS / page
-    if os.environ.get("EVENKEEL_UPDATE_GOLDEN") == "1":
-        path.write_text(make())
-    assert path.read_text() == make(), f"docs/{page} is out of date; run: make golden"
+    check_page(page, make())
+
+
+@pytest.mark.parametrize("page", TABLES)
+def test_tables_are_current(page: str) -> None:
+    """The tables between the marks of the page are up to date; EVENKEEL_UPDATE_GOLDEN=1 rewrites them."""
+    check_parts(page, TABLES[page]())
 
 
 def test_every_exit_code_is_listed() -> None:

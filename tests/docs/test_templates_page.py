@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import textwrap
 from collections.abc import Iterable
 from typing import Any
@@ -11,7 +10,7 @@ import pytest
 
 from providers.arm_templates.evaluation import FUNCTION_NAMES
 from providers.emulator.resources import kql_operators, kql_scalars
-from tests.docs.pages import DOCS
+from tests.docs.generated import check_page
 from tests.harness.fakes.arm_clients import Answer, Client
 from tests.providers.emulator.deployments.stories import a_group, a_module
 from tests.providers.emulator.templates import DEPLOYMENT, a_resource, a_template
@@ -133,7 +132,4 @@ def test_templates_page_is_current() -> None:
         aggregates=names([*kql_scalars.AGGREGATES, "count"]),
         differences="\n".join(difference(*one) for one in answers(a_group())),
     )
-    path = DOCS / "emulator/templates.md"
-    if os.environ.get("EVENKEEL_UPDATE_GOLDEN") == "1":
-        path.write_text(text)
-    assert path.read_text() == text, "docs/emulator/templates.md is out of date; run: make golden"
+    check_page("emulator/templates.md", text)

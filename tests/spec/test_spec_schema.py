@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +10,7 @@ import jsonschema
 import pytest
 
 from controller.sources.spec_files import load_specs
-from controller.spec.error_codes import MEANINGS, Code
+from controller.spec.error_codes import Code
 from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.fleet import FleetDocument
 from controller.spec.model.lookup import models_in
@@ -115,16 +114,6 @@ def test_schema_describes_every_field() -> None:
         if "description" not in schema
     ]
     assert missing == []
-
-
-def test_codes_documented() -> None:
-    """``docs/reference/errors.md`` lists every code once, in order, with its description from the code."""
-    rows = re.findall(
-        r"^\| `(EK\d{4})` \| (.*) \|$",
-        (ROOT / "docs/reference/errors.md").read_text(),
-        re.MULTILINE,
-    )
-    assert rows == [(code.value, MEANINGS[code]) for code in Code]
 
 
 def test_every_code_is_used() -> None:

@@ -8,10 +8,10 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from prometheus_client.core import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
-from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.core.acceptance.accepted_specs import Freeze, FreezeReason, key_of
+from controller.core.requeue.schedule import Resync
 from controller.engine.pass_report import Incident
 from controller.spec.values import SizeChoice
 from controller.web.metrics import Metrics, MetricsSnapshot
@@ -48,7 +48,11 @@ def all_metrics() -> Metrics:
     setup.run_pass(replace(rolling, pools=(larger,)))
     scaling = ScalingFleet(3, autoscale=autoscale())
     scaling.reach(3)
-    setup.store.update_fleet(setup.store.view().fleets[-1].key, last_plan_report=scaling.last)
+    scaling.scale(4)
+    scaling.until(lambda: len(scaling.serving) == 4, 30)
+    setup.add(scaling.fleet)
+    setup.store.update_fleet(key_of(scaling.fleet), last_plan_report=scaling.last)
+    setup.store.set_resync("subscription/westeurope", Resync(60, 60))
     metrics = metrics_of(setup)
     state = setup.store.view().fleets[0]
     assert state.report is not None
@@ -69,11 +73,6 @@ def samples(metrics: Metrics) -> dict[str, set[str]]:
         for one in family.samples:
             found.setdefault(one.name, set()).update(one.labels)
     return found
-
-
-def labels_of(family: Metric) -> str:
-    labels = sorted({label for one in family.samples for label in one.labels} - {"le"})
-    return ", ".join(f"`{label}`" for label in labels) or "\u2013"
 
 
 def expressions() -> list[str]:
@@ -224,17 +223,3 @@ def test_alerts_have_runbooks() -> None:
         url = rule["annotations"]["runbook_url"]
         page = ROOT / url[url.index("docs/") :]
         assert page.read_text(encoding="utf-8").startswith(f"# {rule['alert']}\n")
-
-
-def test_all_metrics_are_documented() -> None:
-    """The page ``docs/reference/metrics.md`` lists exactly the metrics that exist, with their descriptions."""
-    page = (ROOT / "docs" / "reference/metrics.md").read_text(encoding="utf-8")
-    listed = dict(
-        re.findall(r"^\| `(evenkeel_\w+)` \| \w+ \| (?:[^|]*) \| (.*) \|$", page, re.MULTILINE)
-    )
-    own = {
-        family.name: family.documentation
-        for family in all_metrics().registry.collect()
-        if family.name.startswith("evenkeel_")
-    }
-    assert listed == own

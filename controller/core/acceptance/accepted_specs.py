@@ -19,13 +19,21 @@ class FreezeReason(StrEnum):
     """Why a fleet is frozen. Programs may match these words in conditions and events."""
 
     NOT_READ_YET = "NotReadYet"
+    """The daemon has just started."""
     SOURCE_UNREADABLE = "SourceUnreadable"
+    """The source is missing, empty, unreadable, does not respond, or has been changing for a minute."""
     REVISION_NOT_DESCENDANT = "RevisionNotDescendant"
+    """The Git branch was reset, force-pushed or replaced."""
     CLAIMED_TWICE = "ClaimedTwice"
+    """Two sources have, or may have, a spec for its scale set or name."""
     SPEC_BROKEN = "SpecBroken"
+    """Its spec is invalid."""
     SPEC_VANISHED = "SpecVanished"
+    """Its spec has been removed, or the daemon was started without the path of its spec."""
     SOURCE_INCOMPLETE = "SourceIncomplete"
+    """Its spec is missing, and may be in a file that cannot be read."""
     NAME_MOVED = "NameMoved"
+    """Its name belonged to another scale set, or it has the template of a fleet whose spec is missing: a second fleet would be created."""
 
 
 _UNREAD = frozenset({FreezeReason.NOT_READ_YET, FreezeReason.SOURCE_UNREADABLE})

@@ -26,6 +26,7 @@ class Stage(StrEnum):
     MARKED = "Marked"
     """It is next. If it needs a substitute, that is created."""
     DRAINING = "Draining"
+    """It is taken out of service."""
     IN_PROGRESS = "InProgress"
     """It is deleted, restarted or changed."""
     RESTORING = "Restoring"
