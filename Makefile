@@ -25,7 +25,7 @@ DAYS ?= 365
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test oldest thorough check fast lint types format schema golden simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
+.PHONY: help demo test oldest thorough check fast lint types format schema golden docs simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
 
 help: ## list the everyday targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -100,6 +100,9 @@ schema: $(STAMP)
 
 golden: $(STAMP) ## update golden files and generated pages; check the diff before you commit
 	@EVENKEEL_UPDATE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:xdist tests/harness/stories tests/cli tests/docs tests/harness/conformance
+
+docs: $(STAMP) ## build the manual as a site with search, in site/; fails on a broken link
+	@$(BIN)/mkdocs build
 
 clients: $(RUNTIME_STAMP)
 	@tests/harness/clients/az.sh
@@ -176,4 +179,4 @@ lock:
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group mutants pyproject.toml -c requirements-dev.lock -o requirements-mutants.lock
 
 clean: ## delete environments and generated files
-	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az .venv-terraform $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist
+	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az .venv-terraform $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist site

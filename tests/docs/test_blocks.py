@@ -39,10 +39,9 @@ SHELLS = ("sh", "bash", "console")
 READY = {"url", "caFile", "subscription", "tenant", "location"}
 DIAGRAMS = (
     "docs/development/architecture.md",
-    "docs/concepts/overview.md",
     "docs/concepts/threat-model.md",
 )
-"""Pages with one diagram, which cannot be run. Other tests compare the first two with the code."""
+"""Pages with one diagram, which cannot be run. Another test compares the first with the code."""
 
 
 def title(block: Block) -> str:

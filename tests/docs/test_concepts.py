@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from controller.cli.handlers import daemon_client
-from controller.core.model import availability, serials, tags, unavailable_offerings
+from controller.core.model import availability, tags, unavailable_offerings
 from controller.core.model.availability import (
     FAILED_OR_EVICTED,
     NOT_SERVING,
@@ -17,9 +17,7 @@ from controller.core.model.availability import (
 )
 from controller.core.placement.spread import _CRITERIA
 from controller.core.protection import limits
-from controller.core.requeue import next_observation
 from controller.core.scaling import batches
-from controller.engine import reconciler
 from controller.engine.audit import trail_files
 from controller.engine.daemon import last_good_specs
 from controller.spec.values import Limits
@@ -46,15 +44,6 @@ def test_every_phase_is_listed() -> None:
     assert list(table("concepts/overview.md", "States of a VM")) == [one.value for one in Phase]
 
 
-def test_every_phase_is_drawn() -> None:
-    """The diagram contains each phase once, and no other."""
-    diagram = (
-        (DOCS / "concepts/overview.md").read_text().partition("```text\n")[2].partition("```")[0]
-    )
-    drawn = re.findall(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)?\b", diagram)
-    assert sorted(drawn) == sorted(one.value for one in Phase)
-
-
 def test_treatment_of_phases() -> None:
     """Failed and evicted VMs are replaced; others that do not serve are deleted first on scale-in."""
     treatment = {
@@ -69,9 +58,8 @@ def test_treatment_of_phases() -> None:
 
 def test_unhealthy_phases_are_named() -> None:
     """The page of concepts names the phases that count as unhealthy for the meltdown guard."""
-    before = (DOCS / "concepts/overview.md").read_text().partition(" VMs count as unhealthy")[0]
-    sentence = before.rpartition("\n\n")[2]
-    assert {Phase(word) for word in re.findall(r"`(\w+)`", sentence)} == UNHEALTHY_PHASES
+    condition = table("concepts/protection.md", "Guards")["meltdown"][0]
+    assert {Phase(word) for word in re.findall(r"`(\w+)`", condition)} == UNHEALTHY_PHASES
 
 
 def test_every_tag_is_listed() -> None:
@@ -90,60 +78,26 @@ def test_delays_after_failures() -> None:
     assert found["2, 3, 4 …"][0] == "after 1, 2, 4 … minutes, at most 1 hour"
 
 
-def words(time: timedelta) -> str:
-    """``1 hour`` or ``10 minutes``."""
-    minutes = int(time.total_seconds()) // 60
-    number, unit = (minutes // 60, "hour") if minutes >= 60 else (minutes, "minute")
-    return f"{number} {unit}{'' if number == 1 else 's'}"
-
-
 @pytest.mark.parametrize(
     ("page", "sentence"),
     [
-        ("concepts/overview.md", f"same time | {reconciler.MAX_PARALLEL} |"),
+        ("overview", f"one request deletes up to {batches.MAX_DELETE_BATCH}."),
+        ("overview", f"up to {batches.MAX_CREATE_WAVE} at a time"),
+        ("overview", f"for more than {availability.CREATION_TIMEOUT.seconds // 60} minutes"),
         (
-            "concepts/overview.md",
-            f"by one request | {batches.MAX_DELETE_BATCH}, one request at a time",
-        ),
-        ("concepts/overview.md", f"up to {batches.MAX_CREATE_WAVE}, so that"),
-        (
-            "concepts/overview.md",
-            f"after {next_observation.SETTLING_SECONDS} seconds while VMs are being",
-        ),
-        (
-            "concepts/overview.md",
-            f"after {next_observation.ACTING_SECONDS} when the plan had steps",
-        ),
-        (
-            "concepts/overview.md",
-            f"otherwise after {next_observation.RESYNC_SECONDS:.0f} by default |",
-        ),
-        (
-            "concepts/overview.md",
-            f"for more than {availability.CREATION_TIMEOUT.seconds // 60} minutes",
-        ),
-        (
-            "concepts/overview.md",
+            "protection",
             f"more than {limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT} of",
         ),
         (
-            "concepts/overview.md",
+            "protection",
             f"limit of {limits.SET_LIMIT:,} VMs, or {limits.MANAGED_IMAGE_LIMIT} from a managed",
         ),
-        (
-            "concepts/placement.md",
-            f"half-open* for {unavailable_offerings.HALF_OPEN_TIME.seconds // 60} min",
-        ),
-        (
-            "concepts/vm-lifecycle.md",
-            f"given up {serials.LATE_REQUEST.seconds // 60} minutes after",
-        ),
-        ("concepts/vm-lifecycle.md", f"decided after {next_observation.STOPPING_SECONDS} seconds"),
+        ("placement", f"half-open* for {unavailable_offerings.HALF_OPEN_TIME.seconds // 60} min"),
     ],
 )
 def test_numbers_are_true(page: str, sentence: str) -> None:
     """A number on a page is the number in the code."""
-    assert sentence in text(page)
+    assert sentence in text(f"concepts/{page}.md")
 
 
 def test_size_limits_are_true() -> None:
@@ -166,13 +120,13 @@ def test_size_limits_are_true() -> None:
 def test_age_of_failed_creations() -> None:
     """The page says an hour, as the code does."""
     assert timedelta(hours=1) == availability.MAX_FAILED_CREATION_AGE
-    assert "at most an hour old" in text("concepts/vm-lifecycle.md")
+    assert "at most an hour ago" in text("concepts/disruptions.md")
 
 
 def test_creations_continue_below_the_limit() -> None:
     """Creations continue when the surplus is one VM below ``overshoot``."""
     assert Limits().overshoot_thaw == 1
-    assert "one below" in text("concepts/overview.md")
+    assert "one below" in text("concepts/protection.md")
 
 
 def test_criteria_are_complete() -> None:

@@ -19,8 +19,13 @@ TEXT = README.read_text()
 
 
 def test_readme_is_short() -> None:
-    """The README has at most 140 lines."""
-    assert len(TEXT.splitlines()) <= 140
+    """The README has at most 100 lines, and the commands that run and test it on its first screen."""
+    lines = TEXT.splitlines()
+    assert len(lines) <= 100
+    assert [line[:9] for line in lines[:24] if line.startswith("make ")] == [
+        "make demo",
+        "make test",
+    ]
 
 
 def test_readme_spec_is_valid() -> None:
@@ -74,9 +79,10 @@ def page_text(page: Path) -> str:
 
 
 def test_guarantees_have_tests() -> None:
-    """Each guarantee in the README names a test that exists."""
-    named = re.findall(r"\| `(tests/[^`]+\.py)::(\w+)` \|", TEXT)
-    rows = TEXT.partition("| guarantee | test |")[2].partition("\n\n")[0].count("\n|") - 1
+    """Each guarantee on the page of reliability names a test that exists."""
+    page = (DOCS / "concepts/reliability.md").read_text()
+    named = re.findall(r"\| `(tests/[^`]+\.py)::(\w+)` \|", page)
+    rows = page.partition("| guarantee | test |")[2].partition("\n\n")[0].count("\n|") - 1
     assert len(named) == rows >= 5
     assert [(path, name) for path, name in named if name not in names_in(path)] == []
 

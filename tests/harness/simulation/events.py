@@ -249,7 +249,7 @@ class Events:
 
     def _wipe_tags(self, ref: ScaleSetRef) -> bool:
         world = self._world
-        # A known limit: without ``drain`` in the spec, only its record tells of a drain (docs/concepts/single-vms.md).
+        # A known limit: without ``drain`` in the spec, only its record tells of a drain (docs/concepts/disruptions.md).
         if world.desired[ref.name].traits.drain is None and world.checker.moment(ref).drained:
             return False
         self.store_set_tags(ref, dict(neighbour.TAGS))

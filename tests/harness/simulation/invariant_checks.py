@@ -2,7 +2,7 @@
 
 The invariants are functions in ``tests/harness/simulation/invariants``, and their docstrings state them. They do not
 use the planner, the guard or the lease fence; only the parsing of tags and specs is shared with the controller.
-docs/concepts/reliability.md lists the invariants.
+docs/development/testing.md lists the invariants.
 """
 
 from __future__ import annotations

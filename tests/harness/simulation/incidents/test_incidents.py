@@ -1,6 +1,6 @@
 """Public incidents: Evenkeel's guards prevent the damage, and without the guard an invariant is violated.
 
-docs/concepts/reliability.md lists the incidents and the guards.
+docs/development/testing.md lists the incidents and the guards.
 """
 
 from __future__ import annotations

@@ -105,7 +105,7 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     if is_drained and (by_person or one.reason not in REPLACED):
         yield from _drained_voter_is_spare(one)
         return
-    # A person may drain one VM of each pool: docs/concepts/single-vms.md, "Availability".
+    # A person may drain one VM of each pool: docs/concepts/disruptions.md, "Commands for single VMs".
     is_asked = one.action is Action.DRAIN and any(
         record.action is Action.DRAIN for record in one.disruption_records
     )
