@@ -33,7 +33,7 @@ class PlacementRequest:
     """Everything that the placement of new VMs of one pool depends on.
 
     ``sizes`` counts the VMs of the pool by size in lower case. ``domain_room`` is how many more VMs each domain with a
-    cap may get.
+    cap may get. ``limited_by`` says why a domain has less room than its cap leaves.
     """
 
     pool: Pool
@@ -43,6 +43,7 @@ class PlacementRequest:
     offers: PoolOfferings
     sizes: Counter[str]
     domain_room: Mapping[str, int]
+    limited_by: Mapping[str, str] = field(default_factory=dict)
 
     def zone_of(self, domain: str) -> str | None:
         """Return the zone of a domain, or the fault domain as refusals name it; None if Azure chooses the place."""
@@ -259,7 +260,7 @@ def _choose(
 ) -> tuple[tuple[PlacementChoice, ...], list[tuple[Priority, Blocked]]]:
     """Return the choices for all cells and take them from ``remaining``, a copy of the budget; or else what is lacking."""
     if preferred := _take_preferred(request, cells, remaining):
-        explainer = Explainer(request.topology, request.layout, request.offers)
+        explainer = Explainer(request.topology, request.layout, request.offers, request.limited_by)
         return _explain_alike(
             _Alike(explainer.facts(preferred), tuple(cells), preferred, explainer)
         ), []
@@ -319,7 +320,7 @@ def _take(
 def _explain(
     request: PlacementRequest, sized: Sequence[tuple[Cell, SizeChoice]], budget: QuotaBudget
 ) -> tuple[PlacementChoice, ...]:
-    explainer = Explainer(request.topology, request.layout, request.offers)
+    explainer = Explainer(request.topology, request.layout, request.offers, request.limited_by)
     choices: list[PlacementChoice] = []
     costs = budget.costs
     for cell, size in sized:
@@ -390,22 +391,33 @@ def _cause(request: PlacementRequest, priority: Priority, gained: Counter[str]) 
     if len(trials) == len(available):
         return half_open[0]
     full = [name for name in available if request.domain_room.get(name, _UNLIMITED) <= gained[name]]
-    full_names = ", ".join(request.topology.name(name) for name in full)
-    capped = f"the cap on VMs is reached in {full_names}" if full else ""
     if len(full) == len(available):
-        return Blocked(Prevented.DOMAIN_CAP, capped)
+        return Blocked(Prevented.DOMAIN_CAP, _why_full(request, full))
     elsewhere = [one for name, one in refusals.items() if one and name not in available]
-    return _skew_exceeded(request, capped, [*elsewhere, *half_open])
+    return _skew_exceeded(request, full, [*elsewhere, *half_open])
 
 
-def _skew_exceeded(request: PlacementRequest, capped: str, elsewhere: Sequence[Blocked]) -> Blocked:
+def _why_full(request: PlacementRequest, full: Sequence[str]) -> str:
+    name_of, limited_by = request.topology.name, request.limited_by
+    capped = ", ".join(name_of(name) for name in full if name not in limited_by)
+    words = [f"the cap on VMs is reached in {capped}"] if capped else []
+    words += [
+        f"{name_of(name)} is left out: {limited_by[name]}" for name in full if name in limited_by
+    ]
+    return "; ".join(words)
+
+
+def _skew_exceeded(
+    request: PlacementRequest, full: Sequence[str], elsewhere: Sequence[Blocked]
+) -> Blocked:
     """Return that one more VM would exceed ``maxSkew``, and why the other domains cannot take it."""
     skew = f"would exceed maxSkew {request.placement.max_skew}"
     detail = f"adding a VM in any available {request.topology.noun} {skew}"
-    if capped:
+    if full:
+        raising = "raise the cap or " if set(full) - request.limited_by.keys() else ""
         detail = (
-            f"{capped}, and adding a VM elsewhere {skew}; "
-            "raise the cap or use `whenUnsatisfiable: Relax`"
+            f"{_why_full(request, full)}, and adding a VM elsewhere {skew}; "
+            f"{raising}use `whenUnsatisfiable: Relax`"
         )
     if not elsewhere:
         return Blocked(Prevented.SPREAD, detail)

@@ -20,9 +20,19 @@ if TYPE_CHECKING:
 
 
 class Explainer:
-    """Explains the placement of VMs one after the other, and counts those that are already placed."""
+    """Explains the placement of VMs one after the other, and counts those that are already placed.
 
-    def __init__(self, topology: Topology, layout: Layout, offers: PoolOfferings) -> None:
+    ``limited_by`` has the domains that get fewer VMs for another reason than a cap.
+    """
+
+    def __init__(
+        self,
+        topology: Topology,
+        layout: Layout,
+        offers: PoolOfferings,
+        limited_by: Mapping[str, str] | None = None,
+    ) -> None:
+        self._limited_by = limited_by or {}
         self._topology = topology
         self._layout = layout
         self._offers = offers
@@ -65,7 +75,13 @@ class Explainer:
         for cell, number in layout.counts.items():
             alike[cell.domain] += number if cell.priority == priority else 0
         rows = tuple(
-            (name, topology.order[name], layout.weights.get(name, 1), self._refusal(name, priority))
+            (
+                name,
+                topology.order[name],
+                layout.weights.get(name, 1),
+                self._refusal(name, priority),
+                self._limit(name, priority),
+            )
             for name in topology.eligible
         )
         domains = _shared_domains(topology.kind, self._offers.pool.name, priority, rows)
@@ -80,6 +96,12 @@ class Explainer:
         refusal = self._offers.first_refusal(zone, priority)
         return refusal.detail if refusal else ""
 
+    def _limit(self, domain: str, priority: Priority) -> str:
+        """Return why a domain gets no further VM although a size is available in it."""
+        if self._offers.is_trial(self._topology.place_of(domain), priority):
+            return self._limited_by.get(domain, "its capacity has to be tested first")
+        return self._limited_by.get(domain, "its cap is reached")
+
     def _why_size(self, cell: Cell, size: SizeChoice) -> str:
         """Return why the preferred size is not used; empty if it is."""
         first = self._preferred
@@ -93,11 +115,15 @@ class Explainer:
 class _Domains:
     """All that the sentences depend on, but for the numbers of VMs.
 
-    ``rows`` have the name, rank and weight of each eligible domain, and why no size is available in it.
+    ``rows`` have the name, rank and weight of each eligible domain, why no size is available in it, and what else limits it.
     """
 
     def __init__(
-        self, kind: str, pool: str, priority: Priority, rows: tuple[tuple[str, int, int, str], ...]
+        self,
+        kind: str,
+        pool: str,
+        priority: Priority,
+        rows: tuple[tuple[str, int, int, str, str], ...],
     ) -> None:
         self.names = tuple(row[0] for row in rows)
         self._priority = priority
@@ -106,6 +132,7 @@ class _Domains:
         self._comparison = DomainComparison(self._topology, layout, pool)
         self._load_per_vm = {name: layout.load_per_vm(name) for name in self.names}
         self._unavailable = {row[0]: row[3] for row in rows}
+        self._limits = {row[0]: row[4] for row in rows}
 
     def explain(
         self, domain: str, members: Mapping[str, int], alike: Mapping[str, int]
@@ -139,7 +166,7 @@ class _Domains:
         return f"{name} has the fewest VMs of the available {noun}s ({here}); {unavailable}"
 
     def _why_not(self, domain: str, members: int) -> str:
-        why = self._unavailable[domain] or "its cap is reached"
+        why = self._unavailable[domain] or self._limits[domain]
         return f"{self._topology.name(domain)} has {members}, but {why}"
 
 

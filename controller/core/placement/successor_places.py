@@ -100,9 +100,9 @@ def _one_by_one(
         origins = awaited.origins_of(pool)
         closed = [name for name in request.topology.eligible if not awaited.origin_for(pool, name)]
         # A missing VM may have been placed where it serves as a successor, so that this one is the missing one.
-        result = placement.place(
-            within(request, dict.fromkeys(closed if origins else (), 0)), 1, budget
-        )
+        room = dict.fromkeys(closed if origins else (), 0)
+        why = "a successor there would weaken a promise of the spec"
+        result = placement.place(within(request, room, why), 1, budget)
         if not result.choices:
             blocked = _explained(request, awaited, closed, result.blocked[0])
             return PlacementResult(tuple(choices), (blocked,) * (units - len(choices)))
@@ -125,7 +125,9 @@ def _explained(
     return refusal(request.topology, origins[0], promise or "", cause)
 
 
-def within(request: PlacementRequest, room: Mapping[str, int]) -> PlacementRequest:
-    """Return a request that puts no more VMs into some domains than they have ``room`` for."""
-    least = {name: min(most, request.domain_room.get(name, most)) for name, most in room.items()}
-    return replace(request, domain_room={**request.domain_room, **least})
+def within(request: PlacementRequest, room: Mapping[str, int], why: str) -> PlacementRequest:
+    """Return a request that puts no more VMs into some domains than they have ``room`` for, for this reason."""
+    before = request.domain_room
+    less = {name: most for name, most in room.items() if name not in before or most < before[name]}
+    limited_by = {**request.limited_by, **dict.fromkeys(less, why)}
+    return replace(request, domain_room={**before, **less}, limited_by=limited_by)

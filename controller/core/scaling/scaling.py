@@ -500,8 +500,10 @@ def _place(
         room = {name: current.moves.get(name, 0) for name in context.topology.eligible}
         for name, number in Counter(choice.cell.domain for choice in before).items():
             room[name] -= number
-        return placement.place(successor_places.within(request, room), units, current.budget)
-    request = successor_places.within(request, dict.fromkeys(avoided, 0))
+        request = successor_places.within(request, room, "the scale-in needs no further VM there")
+        return placement.place(request, units, current.budget)
+    why = "the new template has failed there, and is tried elsewhere"
+    request = successor_places.within(request, dict.fromkeys(avoided, 0), why)
     if awaited is None:
         return placement.place(request, units, current.budget)
     for change in current.changes:

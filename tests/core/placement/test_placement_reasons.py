@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 
 from controller.core.model.observed import Memory, UnavailableOffering
 from controller.core.model.topology import EVERYWHERE, FAULT_DOMAIN, REGION, ZONE, Topology
-from controller.core.placement.offerings import PoolOfferings
+from controller.core.placement.offerings import PoolOfferings, QuotaBudget
+from controller.core.placement.placement import PlacementRequest, place
 from controller.core.placement.placement_reasons import Explainer
 from controller.core.placement.spread import Cell, Layout
-from controller.spec.values import Pool, SizeChoice
+from controller.core.placement.successor_places import within
+from controller.spec.values import Placement, Pool, SizeChoice
 from providers.base import Catalog, Priority
 from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_pool
 
@@ -186,3 +189,16 @@ def test_preferred_size_has_lowest_rank() -> None:
     pool = replace(TWO_SIZES, sizes=(SECOND, FIRST))
     words = an_explainer(in_domains(("1", 0)), ("1",), full("1"), pool=pool)
     assert words.explain(Cell(REGULAR, "1"), SECOND)[0].endswith("in zone 1 (ZoneFull)")
+
+
+def test_avoided_zone_has_no_cap() -> None:
+    """A zone that is avoided without a cap is explained with that reason, for new VMs and for blocked ones."""
+    topology = Topology(ZONE, ("1", "2"), ("",), {"1": 0, "2": 1})
+    layout = Layout(in_domains(("1", 0), ("2", 1)), topology.eligible, order=topology.order)
+    offers = PoolOfferings(a_pool(), None, Memory())
+    capped = PlacementRequest(a_pool(), Placement(), topology, layout, offers, Counter(), {"2": 1})
+    placed = place(within(capped, {"1": 0, "2": 5}, "it is avoided"), 2, QuotaBudget(None))
+    assert placed.choices[0].why.endswith("zone 1 has 0, but it is avoided")
+    assert [blocked.detail for blocked in placed.blocked] == [
+        "the cap on VMs is reached in zone 2; zone 1 is left out: it is avoided"
+    ]
