@@ -178,7 +178,8 @@ def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
     """Whether the spec wants no VM in the pool of a failed VM, so that its deletion is a scale-in."""
     is_empty = context.pools[failed_member.name].wanted.desired == 0
     may_delete = context.blockers.may_delete(failed_member.name)
-    return is_empty and may_delete and _is_inferred(context, failed_member)
+    is_evicted = reason_of(context, failed_member) is Reason.EVICTED
+    return is_empty and may_delete and (is_evicted or _is_inferred(context, failed_member))
 
 
 def _is_switched_off(context: PlanningContext) -> bool:

@@ -398,3 +398,12 @@ def test_held_vms_using_quota_are_started(hold: Hold | None, quota: int, *, help
     assert (made.victims, made.creates) == ((), ())
     assert len(made.operations) == (3 if helps and hold else 0)
     assert guard.check(a_fleet(3, spot=Spot()), seen, made, NOW) == ()
+
+
+@pytest.mark.parametrize("age", [timedelta(minutes=10), timedelta(days=10)])
+def test_evicted_vms_that_are_not_wanted_get_no_hold(age: timedelta) -> None:
+    """With no replicas, the scale-in deletes VMs that were all evicted at once, however young they are."""
+    evicted = [a_member(serial, **EVICTED, created_at=NOW - age) for serial in (1, 2, 3)]
+    made = plan(a_fleet(0), observed(evicted), Memory(), NOW)
+    assert len(made.victims) == 3
+    assert {step.reason for step in made.steps} == {Reason.SCALE_IN}
