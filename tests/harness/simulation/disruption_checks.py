@@ -30,6 +30,7 @@ from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
 from tests.harness.simulation.moments import (
     Moment,
     first_name,
+    is_being_updated,
     limits_of,
     pool_of,
     roles_of,
@@ -88,6 +89,7 @@ class DisruptionChecker(InvariantChecker):
         asked: The requests of people.
         wiped: The fleets whose scale set has lost its tags.
         disrupted: The VMs that served when work on them began.
+        updated_while_down: The VMs that did not work at the last observation before their change in place.
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
         drains_begun: The start of the pass that last began the drain of each VM.
@@ -103,6 +105,7 @@ class DisruptionChecker(InvariantChecker):
         self.asked: set[tuple[str, Action]] = set()
         self.wiped: set[str] = set()
         self.disrupted: set[str] = set()
+        self.updated_while_down: set[str] = set()
         self.seen_unhealthy: set[str] = set()
         self.last_unhealthy: set[str] = set()
         self.began_to_work: dict[str, float] = {}
@@ -255,6 +258,10 @@ class DisruptionChecker(InvariantChecker):
         self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
+        unchanged = {name for name, vm in moment.vms.items() if not is_being_updated(vm)}
+        self.updated_while_down = (self.updated_while_down | unchanged) - (
+            unchanged & moment.proven
+        )
         self.last_unhealthy = (self.last_unhealthy | moment.vms.keys()) - moment.healthy
         self.seen_unhealthy |= {
             name

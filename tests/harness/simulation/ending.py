@@ -107,7 +107,7 @@ class Ending:
         state = (now.proven, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        return Situation(world, fleet, now)
+        return outcomes.situation(world, fleet, now)
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped."""

@@ -109,6 +109,11 @@ def slot_number(vm: InstanceRecord) -> int:
     return int(vm.tags.get(tags.SLOT, "0").rpartition("/")[2] or 0)
 
 
+def is_being_updated(vm: InstanceRecord) -> bool:
+    """Whether a VM is in the middle of a change in place."""
+    return ">" in vm.tags.get(tags.TEMPLATE, "")
+
+
 def version_of(vm: InstanceRecord) -> Version:
     """Return what a VM runs."""
     user_data = _decoded(vm.document.get("userData"))

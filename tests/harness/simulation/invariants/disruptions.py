@@ -13,6 +13,7 @@ from providers.base import Priority
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants import features
 from tests.harness.simulation.moments import (
+    is_being_updated,
     limits_of,
     pool_of,
     version_in,
@@ -229,9 +230,8 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
             return fleet.rebalance is not None and is_possible
         case "Drifted":
             rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
-            is_changing = ">" in vm.tags.get(tags.TEMPLATE, "")
             return (
-                is_changing
+                is_being_updated(vm)
                 # A VM that has joined from another pool may differ only in its size.
                 or vm.size not in {size.name for size in one.pool.sizes}
                 # A rollback may begin in the pass that deletes a VM which has failed.
@@ -267,7 +267,7 @@ def _being_updated(one: Disruption) -> set[str]:
     return {
         name
         for name, vm in one.moments[-1].vms.items()
-        if name != one.vm.name and ">" in vm.tags.get(tags.TEMPLATE, "")
+        if name != one.vm.name and is_being_updated(vm)
         if all(_is_working(moment.disruption_records.get(name)) for moment in one.moments)
     }
 
@@ -293,12 +293,13 @@ def _begins(one: Disruption) -> bool:
 
 def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
-    others = sorted({vm.name for vm in _in_progress(truth, one)} | _being_updated(one))
+    updated = _being_updated(one) - truth.updated_while_down
+    others = sorted({vm.name for vm in _in_progress(truth, one)} | updated)
     if not (others and _begins(one)):
         return
     # A drain or a change in place that began under an earlier spec is completed.
     has_begun = any(record.drained_at or record.acted_at for record in one.disruption_records)
-    has_begun |= ">" in one.vm.tags.get(tags.TEMPLATE, "")
+    has_begun |= is_being_updated(one.vm)
     takes_passes = one.fleet.drain or one.action is Action.UPDATE
     specs = truth.world.specs_of(one.fleet.ref) if takes_passes and has_begun else [one.fleet]
     specs = [truth.world.repository.known[spec.spec_digest] for spec in specs]

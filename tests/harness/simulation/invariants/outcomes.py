@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING
@@ -51,11 +51,12 @@ _NEVER_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 
 @dataclass
 class Situation:
-    """A fleet after the faults: its spec, and its true state."""
+    """A fleet after the faults: its spec, and its true state. ``now`` lacks the ``remains``."""
 
     world: World
     fleet: Fleet
     now: Moment
+    remains: frozenset[str] = frozenset()
 
     def members_of(self, pool: Pool) -> dict[str, InstanceRecord]:
         """Return the VMs of a pool."""
@@ -123,6 +124,22 @@ class Situation:
         seen, checker = self.world.record.sometimes, self.world.checker
         failures = seen["deleted as FailedCreate"] or seen["refused Rejected"]
         return bool(failures or checker.seen_unhealthy or self.lacks_vms)
+
+
+def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
+    """Return a fleet without its remains: failed creations and evicted VMs that a lasting lock keeps. Others take their places."""
+    remains = frozenset(
+        name
+        for name, vm in (now.members.items() if world.lasting.locked else ())
+        if vm.life.phase is Phase.CREATE_FAILED
+        or (
+            vm.life.phase is Phase.DEALLOCATED
+            and vm.eviction_policy
+            and name not in world.checker.stopped
+        )
+    )
+    others = {name: vm for name, vm in now.vms.items() if name not in remains}
+    return Situation(world, fleet, replace(now, vms=others, drained=now.drained - remains), remains)
 
 
 def differences(it: Situation) -> Iterator[tuple[str, str]]:
@@ -345,6 +362,7 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
         is_ready = ready.status is ConditionStatus.TRUE and not is_stalled
         is_ready |= ready.reason in _NEVER_CHANGED
+        is_ready &= it.remains <= {blocked.instance for blocked in report.plan.blocked}
         if is_withheld or not is_ready or goes_on(report.plan) or _work_on_others(report.plan, ()):
             return False
     return True
