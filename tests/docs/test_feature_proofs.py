@@ -1,4 +1,4 @@
-"""Tests of features in ``docs/reference/features.md`` that no other test covers."""
+"""Tests of features in ``feature_proofs.tsv`` that no other test covers."""
 
 from __future__ import annotations
 

@@ -3,41 +3,36 @@
 from __future__ import annotations
 
 import dataclasses
+from typing import get_args
 
-import pytest
 from pydantic.alias_generators import to_camel
 
-from providers.simulated.world import scenario
+from providers.simulated.world.scenario import Scenario
 from tests.docs.pages import DOCS, ROOT, rows
 
 TEXT = (DOCS / "reference/scenarios.md").read_text()
-KINDS = [
-    kind
-    for kind in vars(scenario).values()
-    if isinstance(kind, type) and dataclasses.is_dataclass(kind)
-]
-SPELLED = {"since": "from"}
-"""Fields that have another name in files, because theirs is a Python keyword."""
 
 
-@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
-def test_fields_are_listed(kind: type) -> None:
-    """Each part of a scenario has a section whose table lists its fields in order."""
-    section = TEXT.partition(f"\n### {kind.__name__}\n")[2].partition("\n### ")[0]
-    listed = [cells[0].strip("`") for cells in rows(section)]
-    assert listed == [SPELLED.get(one.name, to_camel(one.name)) for one in dataclasses.fields(kind)]
+def name_in_file(field: dataclasses.Field[object]) -> str:
+    return "from" if field.name == "since" else to_camel(field.name)
 
 
-def test_required_fields_are_marked() -> None:
-    """Exactly the fields without a default are marked as required."""
-    for kind in KINDS:
-        section = TEXT.partition(f"\n### {kind.__name__}\n")[2].partition("\n### ")[0]
-        listed = [cells[1] == "required" for cells in rows(section)]
-        lacking = dataclasses.MISSING
-        assert listed == [
-            one.default is lacking and one.default_factory is lacking
-            for one in dataclasses.fields(kind)
-        ], kind.__name__
+def as_listed(field: dataclasses.Field[object]) -> str:
+    """The name of a field, in bold if it has no default."""
+    is_required = field.default is field.default_factory is dataclasses.MISSING
+    return f"**`{name_in_file(field)}`**" if is_required else f"`{name_in_file(field)}`"
+
+
+def test_fields_are_listed() -> None:
+    """The tables have each key of a scenario, and for each list the fields of its entries."""
+    listed = {cells[0].strip("`"): cells[1] for cells in rows(TEXT.partition("## Fields")[2])}
+    keys = dataclasses.fields(Scenario)
+    assert listed.keys() == set(map(name_in_file, keys))
+    entries = {name_in_file(key): next(iter(get_args(key.type)), None) for key in keys}
+    lists = {key: kind for key, kind in entries.items() if dataclasses.is_dataclass(kind)}
+    assert len(lists) > 20
+    for key, kind in lists.items():
+        assert listed[key] == ", ".join(map(as_listed, dataclasses.fields(kind)))
 
 
 def test_included_scenarios_are_listed() -> None:

@@ -1,6 +1,6 @@
 """Each acceptance criterion of cost, NAT ports, data collection rules, backups and backend health has a test.
 
-The docstring of a test in this folder begins with the numbers that it proves. B6, C8, E6, F2 and F3 are rows of docs/reference/features.md.
+The docstring of a test in this folder begins with the numbers that it proves. B6, C8, E6, F2 and F3 are rows of tests/docs/feature_proofs.tsv.
 """
 
 from __future__ import annotations
