@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from controller.cli.command_table import COMMANDS
 from providers.azure_errors import AZURE_ERRORS
 from tests.harness.library_use import misuses, private_names
 from tests.harness.simulation.bugs.bug import Bug
@@ -75,6 +76,28 @@ def test_azure_codes_stay_with_providers() -> None:
         if value in codes
     ]
     assert wrong == []
+
+
+def test_commands_are_not_built_by_hand() -> None:
+    """Only help texts spell out a command; messages use ``controller.core.model.suggestions``, which makes it complete."""
+    by_hand = re.compile(rf"(?<![\w/.-])(?<!``)evenkeel ($|--|({'|'.join(COMMANDS)})\b)")
+    name_of_actor = re.compile(r'"evenkeel (\w+|\{[\w.]+\}|\{version\(.*)"')
+    wrong = [
+        one.at(line, value)
+        for one in PRODUCT
+        if one.name.startswith("controller") and "evenkeel " in one.text
+        for line, value in constants(one.tree)
+        if by_hand.search(value)
+        and not name_of_actor.search(one.text.splitlines()[line - 1])
+        and not _is_help(one, line)
+    ]
+    assert wrong == []
+
+
+def _is_help(source: Source, line: int) -> bool:
+    has_help = source.name.startswith(("controller.cli.commands.", "controller.cli.main"))
+    texts = (one for one in source.tree.body if isinstance(one, ast.Assign))
+    return has_help and any(one.lineno <= line <= (one.end_lineno or 0) for one in texts)
 
 
 def test_yaml_load_is_not_used() -> None:

@@ -26,6 +26,7 @@ GROUPS: dict[str, tuple[Entry, ...]] = {
         Entry("selftest", "Prove Evenkeel on your subscription with a few small VMs."),
     ),
     "Changing fleets": (
+        Entry("plan", "Show what reconcile would change.", "reconcile"),
         Entry("reconcile", "Change fleets to match their specs, or show the plan."),
         Entry("run", "Run the daemon: reconcile continuously and serve status."),
         Entry("diff", "Show what applying specs would change.", "apply"),

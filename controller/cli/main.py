@@ -164,8 +164,13 @@ def main() -> None:
 
 def _show(error: click.ClickException, arguments: Sequence[str]) -> None:
     if isinstance(error, CommandError):
-        message = _shortened(redact_text(error.message), arguments)
-        CommandError(message, hint=error.hint, command=error.command).show()
+        shown = CommandError(
+            _shortened(redact_text(error.message), arguments),
+            hint=error.hint,
+            command=error.command,
+        )
+        shown.invocation = error.invocation
+        shown.show()
         return
     # Click repeats the arguments, which may contain a secret or fill pages.
     text = io.StringIO()

@@ -37,7 +37,7 @@ def azure_compute(
     except ImportError as error:
         raise pytest.UsageError(
             f"azure_compute cannot import Evenkeel: {error}. Evenkeel's packages are called `controller` "
-            "and `providers`. If your project has one of these names, too, start `evenkeel emulator` "
+            "and `providers`. If your project has one of these names, too, start the command `emulator` "
             "as a separate process instead."
         ) from error
     directory = tmp_path_factory.mktemp("azure_compute")

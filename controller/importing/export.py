@@ -22,7 +22,7 @@ _FIRST_STEP = """\
 #   1. Set `state: Absent` and `deletionPolicy: Retain` in each spec, so that Evenkeel changes nothing any more.
 """
 _STEPS_WITHOUT_RESOURCES = """\
-#   2. Add a resource block for each. `evenkeel export --format terraform-config` writes this file with them.
+#   2. Add a resource block for each. With `--format terraform-config`, export writes this file with them.
 #   3. terraform plan, which must only import
 #   4. terraform apply
 """

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.phrases import counted, some
+from controller.core.model.suggestions import suggest
 from controller.importing.associations import add_associations
 from controller.importing.commented_yaml import quoted
 from controller.importing.differences import most_typical
@@ -227,7 +228,7 @@ def _no_template(
     if not inventory.file:
         return UnsuitableError(
             f"the scale set {name} has neither a VM profile nor a VM that was created from an image",
-            "write its spec with `evenkeel init`, and list its VMs in spec.adopt",
+            f"write its spec with {suggest('init')}, and list its VMs in spec.adopt",
         )
     fields = model.fields if model else {}
     known = {"size": has_size, "image": "image" in fields, "subnet": at(fields, "network.subnet")}

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from controller.core.model.suggestions import suggest
 from controller.sources.first_boot_files import read_referenced_file
 from controller.sources.spec_edit import SpecEdit, compiled_fleet, edit_source, pause_annotations
 from controller.spec.model.fleet import APPROVE
@@ -120,7 +121,7 @@ class Placement:
             if one.name == fleet.name or (one.name is None and one.scale_set_id is None):
                 raise EditError(
                     f"{one.file}:{one.line} has errors, and may be the spec of fleet {fleet.title}",
-                    "correct or remove it; `evenkeel validate` shows the errors",
+                    f"correct or remove it; {suggest('validate')} shows the errors",
                 )
         if self.directory is None:
             raise EditError(f"fleet {fleet.title} is new, and --specs names no directory for it")
@@ -144,7 +145,7 @@ def _is_silent_on_pause(fleet: Fleet, content: bytes) -> bool:
     except EditError as error:
         raise EditError(
             f"fleet {fleet.title} is paused, and spec.suspend in {fleet.source} would end that",
-            f"run `evenkeel resume {fleet.title}` first, or write `suspend: true`",
+            f"run {suggest('resume', fleet.title)} first, or write `suspend: true`",
         ) from error
 
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 from controller.spec.error_codes import Code
 
 REMEDIES: dict[Code, str] = {
-    Code.PATH_MISSING: "Check the path and the current directory. `evenkeel init` writes a first spec to `specs/`.",
+    Code.PATH_MISSING: "Check the path and the current directory. The command `init` writes a first spec to `specs/`.",
     Code.PATH_UNREADABLE: "Give the user who runs Evenkeel permission to read the file and to enter its directories.",
-    Code.NO_SPEC_FILE: "Specs end in `.yaml`, `.yml` or `.json`. Name another directory, or write a spec with `evenkeel init`.",
+    Code.NO_SPEC_FILE: "Specs end in `.yaml`, `.yml` or `.json`. Name another directory, or write a spec with the command `init`.",
     Code.FILE_TOO_LARGE: "Put each fleet into a file of its own, and first-boot data into a file that the spec names.",
     Code.NOT_A_SPEC_FILE: "Name a file or a directory.",
     Code.DEFAULTS: "Put one document with `kind: FleetDefaults` into a file beside the specs, and name that file in their `spec.defaults`.",
@@ -30,7 +30,7 @@ REMEDIES: dict[Code, str] = {
     Code.NUMBER_UNUSABLE: "Write an ordinary number, or quote the value if it is text.",
     Code.EMPTY_DOCUMENT: "Write a spec into the file, or delete it. A command that failed may have left it empty.",
     Code.UNFINISHED: "Resolve the conflict, render the template, remove the Markdown fences or decrypt the file, and use the result.",
-    Code.UNKNOWN_FIELD: "Check its spelling and its indentation. `evenkeel schema` prints all fields.",
+    Code.UNKNOWN_FIELD: "Check its spelling and its indentation. The command `schema` prints all fields.",
     Code.MISSING_FIELD: "Add the field. If it is there, check its indentation.",
     Code.WRONG_TYPE: 'Write the type that the message names. Quote text that looks like a number, as in `typeHandlerVersion: "1.0"`.',
     Code.UNKNOWN_VALUE: "Write one of the values that the message lists.",

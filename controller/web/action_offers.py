@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
@@ -11,6 +10,7 @@ from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.reasons import Prevented
+from controller.core.model.suggestions import SUGGESTION, Invocation
 from controller.core.status.spec_match import DRAINED
 from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.actions.daemon_actions import waiting_token
@@ -35,8 +35,6 @@ _FOR_ROLLOUT: dict[str, str] = {
     ROLLOUT_STUCK: "status",
     ROLLED_BACK: "restart",
 }
-_WITHOUT_TRAIL = frozenset({"explain", "validate"})
-"""Commands that do not take the options of the daemon's trail."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,15 +48,10 @@ class Offer:
 
 @dataclass(frozen=True, slots=True)
 class Offers:
-    """``enabled``: the page has actions. The options lead a command to the daemon's provider and to its audit trail.
-
-    ``server`` is the daemon's address if commands that only read must use it.
-    """
+    """``enabled``: the page has actions. ``invocation`` leads a command to the daemon, or to its specs and provider."""
 
     enabled: bool = False
-    provider_options: tuple[str, ...] = ()
-    trail_options: tuple[str, ...] = ()
-    server: str = ""
+    invocation: Invocation = field(default_factory=Invocation)
 
     def for_fleet(self, state: FleetState) -> Iterator[Offer]:
         """Yield the actions that are possible for a fleet now."""
@@ -113,7 +106,7 @@ class Offers:
     @staticmethod
     def has_command(remedy: str, label: str) -> bool:
         """Whether a remedy has a whole command for the fleet with this label."""
-        commands = (one.split() for one in remedy.split("`")[1::2] if one.startswith("evenkeel "))
+        commands = (one.split() for one in SUGGESTION.findall(remedy))
         return any(
             word == label or word.startswith(f"{label}/") for one in commands for word in one
         )
@@ -130,14 +123,11 @@ class Offers:
 
     def _command(self, state: FleetState, name: str, *words: str) -> str:
         """Paths are those of the daemon's host. Specs from git or a ConfigMap are edited in a checkout somewhere else."""
-        if self.server and (name == "explain" or (name, words[0]) == ("rollout", "status")):
-            return shlex.join(("evenkeel", name, *words, "--server", self.server))
         spec = state.accepted_spec
         is_local = spec.revision.startswith("content:")
-        specs = ("--specs", spec.root) if is_local and spec.root.rstrip("/") != "specs" else ()
-        trail = self.trail_options if is_local and name not in _WITHOUT_TRAIL else ()
-        options = () if name == "validate" else (*specs, *self.provider_options, *trail)
-        return shlex.join(("evenkeel", name, *words, *options))
+        specs = [spec.root] if is_local and spec.root.rstrip("/") != "specs" else []
+        of_host = {} if is_local else {"--state-dir": (), "--audit": (), "--allow-group": ()}
+        return self.invocation.with_options({"--specs": specs, **of_host}).command(name, *words)
 
 
 def _members(state: FleetState) -> tuple[Member, ...]:

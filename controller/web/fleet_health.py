@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented
+from controller.core.model.suggestions import FLEET, VM, suggest, with_names
 from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe_all
 from controller.core.status.inability import DRY_RUN
@@ -62,8 +63,8 @@ SYMBOLS = {
 """Shown beside the status, so that the level does not depend on colour alone."""
 
 _REMEDIES = {
-    ROLLOUT_STUCK: "correct or undo the edit of the spec, or repair the VMs that do not serve; `evenkeel rollout resume` ends a pause",
-    DRAINED: "put the VMs back into service with `evenkeel drain --cancel`",
+    ROLLOUT_STUCK: f"correct or undo the edit of the spec, or repair the VMs that do not serve; {suggest('rollout resume', FLEET)} ends a pause",
+    DRAINED: f"put the VMs back into service with {suggest('drain --cancel', FLEET, VM)}",
     AVAILABILITY_UNKNOWN: "check the VMs and the source that does not confirm them; Evenkeel repairs none of them",
     "ImageMissing": "edit the template, so that it names an image that works",
 }
@@ -156,7 +157,7 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
     stalled = _condition(state, "Stalled")
     if stalled is not None and stalled.status is ConditionStatus.TRUE:
         next_step = "no changes until this is resolved"
-        remedy = _remedy(stalled.reason)
+        remedy = _remedy(state, plan, stalled.reason)
         status = "Rolled back" if stalled.reason == ROLLED_BACK else "Stalled"
         # Scaling and repairs continue.
         next_step = (
@@ -193,7 +194,7 @@ def _blocked(state: FleetState, plan: Plan) -> FleetHealth:
     first, *others = blocked_sentences(plan)
     message = f"{first} (and {len(others)} more)" if others else first
     next_step = _changes(state, plan) or "continues automatically once this is resolved"
-    remedy = PREVENTED[plan.obstacles[0].reason]
+    remedy = _remedy(state, plan, plan.obstacles[0].reason)
     return FleetHealth(HealthLevel.WARNING, "Blocked", message, remedy, next_step)
 
 
@@ -251,9 +252,11 @@ def _changes(state: FleetState, plan: Plan) -> str:
     return ", ".join(parts)
 
 
-def _remedy(reason: str) -> str:
+def _remedy(state: FleetState, plan: Plan, reason: str) -> str:
     """Return the remedy for the reason of a condition; empty if none is known."""
-    return PREVENTED[Prevented(reason)] if reason in set(Prevented) else _REMEDIES.get(reason, "")
+    text = PREVENTED[Prevented(reason)] if reason in set(Prevented) else _REMEDIES.get(reason, "")
+    vm = next((one.instance for one in plan.obstacles if one.reason == reason), None)
+    return with_names(text, state.label, vm)
 
 
 def _condition(state: FleetState, name: str) -> Condition | None:

@@ -115,6 +115,7 @@ class Pages:
         )
         environment.filters.update(
             plain=plain,
+            completed=self._offers.invocation.complete,
             stamp=whole_seconds,
             clock=lambda when: f"{when:%H:%M:%S}",
             symbol=lambda level: SYMBOLS[level],

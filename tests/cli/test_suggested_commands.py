@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+import ast
 import re
 import shutil
 import subprocess
+from contextlib import chdir
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+import click
 import pytest
 
 from controller.cli.main import cli
-from controller.cli.output.suggested_command import suggested_command
+from controller.cli.output.suggested_command import current_invocation, suggested_command
+from controller.core.model.suggestions import SUGGESTION, suggest, with_names
 from tests.cli.command_line import Shell
+from tests.harness.source_files import sources
 from tests.web.state_setup import StateSetup, named_fleet
 from tests.web.test_server_option import BROKEN, serving
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
     from tests.cli.command_line import Ran
@@ -24,7 +30,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.slow
 
 _COMMANDS = "|".join(cli.list_commands(None))  # type: ignore[attr-defined]  # the program is a group
-_PRINTED = re.compile(rf"(`` |`|)(?<![\w/.-])(evenkeel (?:--config.*? )?(?:{_COMMANDS}) .*)")
+_PRINTED = re.compile(rf"(`|)(?<![\w/.-])(evenkeel (?:--config.*? )?(?:{_COMMANDS}) .*)")
 
 WILD = '-- it\'s a "$b";&|*?[c]{d,e}<f>(g)!\\h`=:%^@,+ 日本\t\udcf6'
 """A name with each character that a shell or Markdown treats specially, and what users of other languages type."""
@@ -34,7 +40,7 @@ PATHS = ("my specs", "~a", "#a", "x" * 230, WILD)
 def printed_commands(text: str) -> list[str]:
     """Return the commands in an output. They end with the line, or with the quotation that contains them."""
     found = _PRINTED.findall(text)
-    return [command.partition(quote[::-1])[0] if quote else command for quote, command in found]
+    return [command.partition(quote)[0] if quote else command for quote, command in found]
 
 
 def in_shell(command: str) -> list[str]:
@@ -76,6 +82,70 @@ def check_copied(shell: Shell, first: Ran, *, count: int) -> None:
         ran = shell.run(*words)
         assert ran.code == 0, (command, ran)
         assert ran.err.splitlines()[:1] == first.err.splitlines()[:1]
+
+
+def suggestions() -> Iterator[str]:
+    """Yield the result of each call of ``suggest`` in the source, for the VM ``web/web-000001``."""
+    for source in sources("controller"):
+        for node in source.nodes if "suggest(" in source.text else ():
+            if isinstance(node, ast.Call) and ast.unparse(node.func) == "suggest":
+                command, *subject = node.args
+                lists = (one for word in node.keywords for one in ast.walk(word))
+                more = [
+                    word.value if isinstance(word, ast.Constant) else "7"
+                    for one in lists
+                    if isinstance(one, ast.List)
+                    for word in one.elts
+                ]
+                names = ("web", "web-000001")[: len(subject)]
+                yield suggest(ast.literal_eval(command), *names, more=more)
+
+
+def test_all_suggestions_run(shell: Shell) -> None:
+    """Each command that a message can suggest runs, and finds specs, region and trail in unusual places."""
+    path, state = WILD, shell.folder / "my region"
+    shell.spec(replicas=3)
+    (shell.folder / "specs").rename(shell.folder / path)
+    options = [f"--specs={path}", f"--state={state}", "--audit=my trail"]
+    assert shell.run("reconcile", "--until-converged", *options).code == 0
+    before, found = state.read_bytes(), sorted(set(suggestions()))
+    assert len(found) > 20
+    program = click.Context(cli)
+    explain = cli.get_command(program, "explain")
+    with chdir(shell.folder), explain.make_context("explain", ["web", *options], program):
+        invocation = current_invocation()
+    for one in found:
+        state.write_bytes(before)
+        (command,) = SUGGESTION.findall(invocation.complete(one))
+        ran = shell.run(*in_shell(f"evenkeel {command}"))
+        shutil.rmtree(shell.folder / "specs", ignore_errors=True)
+        # This fleet is not in the state for which each command is suggested, so some refuse for its sake.
+        assert ran.code == 0 or (ran.code == 1 and "my region" in ran.err), (command, ran)
+        assert not re.search(r"not found|does not exist|has no VM|region\.json", ran.err), command
+
+
+def test_remedies_are_complete(shell: Shell) -> None:
+    """A command within a sentence has the options, too, in a result, a table and an error."""
+    shell.spec()
+    (shell.folder / "specs").rename(shell.folder / "my specs")
+    options = ("--specs=my specs", "--state=my region")
+    shell.run("reconcile", "--until-converged", *options)
+    held = shell.run("hold", "web-000001", *options)
+    shell.run("stop", "web-000002", "--force", *options)
+    shell.run("reconcile", "--until-converged", *options)
+    texts = [shell.run(*words, *options).out for words in (["describe", "web"], ["plan"])]
+    texts += [held.out, shell.run("quarantine", "web-000002", "--for=1h", *options).err]
+    for text in texts:
+        commands = printed_commands(text)
+        assert commands, text
+        assert all("--specs 'my specs' --state 'my region'" in one for one in commands), text
+
+
+def test_names_fill_a_general_remedy() -> None:
+    """A remedy for any fleet gets the names; without the VM, it shows no command that would fail."""
+    remedy = f"use {suggest('drain --cancel', 'FLEET', 'VM')}"
+    assert with_names(remedy, "a(1)/web", "x") == "use `evenkeel drain 'a(1)/web/x' --cancel`"
+    assert with_names(remedy, "web") == "use `drain --cancel`"
 
 
 @pytest.mark.parametrize("path", PATHS)

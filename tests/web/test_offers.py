@@ -4,14 +4,21 @@ from __future__ import annotations
 
 import html
 import re
+from functools import partial
 
+import click
 import pytest
 
+from controller.cli.main import cli
+from controller.cli.output.suggested_command import accepted_options
+from controller.core.model.suggestions import Invocation
 from controller.web.action_offers import Offers
 from controller.web.pages import Pages
 from tests.docs.commands import mistakes
 from tests.harness.builders import NOW
 from tests.web.state_setup import StateSetup, mixed_fleets
+
+_ACCEPTED = partial(accepted_options, click.Context(cli))
 
 
 @pytest.fixture(scope="module")
@@ -22,7 +29,11 @@ def setup() -> StateSetup:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "offers",
-    [Offers(), Offers(provider_options=("--provider", "azure")), Offers(server="localhost:8080")],
+    [
+        Offers(),
+        Offers(invocation=Invocation(_ACCEPTED, options={"--provider": ["azure"]})),
+        Offers(invocation=Invocation(_ACCEPTED, server={"--server": ["localhost:8080"]})),
+    ],
 )
 def test_each_to_do_has_a_command(setup: StateSetup, offers: Offers) -> None:
     """Each card with a To do has a command for its fleet, and all commands of all fleets are valid."""

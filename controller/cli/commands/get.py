@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from controller.core.acceptance.selector import Selector
     from controller.formats.jsonpath import Path
 
-KINDS = ("fleets", "instances", "events")
+KINDS = ("fleets", "vms", "instances", "events")
 FORMS = FormType(("text", "wide", "name", "json", "yaml", "tsv"), columns=True)
 
 _HELP = """List fleets, instances or events.
@@ -53,8 +53,8 @@ of items ([].name).
 Examples:
   evenkeel get fleets -o wide
   evenkeel get fleets --server http://127.0.0.1:8080 --watch
-  evenkeel get instances web --sort-by .createdAt
-  evenkeel get instances -l team=pay -o custom-columns=NAME:.name,AT:.zone
+  evenkeel get vms web --sort-by .createdAt
+  evenkeel get vms -l team=pay -o custom-columns=NAME:.name,AT:.zone
   evenkeel get fleets -o jsonpath='{range .items[*]}{.name}{"\\n"}{end}'
   evenkeel get fleets --query "[?status!='Ready'].name" -o tsv
   EVENKEEL_SPECS=fleets/ evenkeel get events --types Warning
@@ -65,9 +65,10 @@ class KindType(click.Choice[str]):
     """A kind in plural or, as kubectl accepts it too, in singular."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """Return the plural. Raises ``click.BadParameter``."""
+        """Return the plural; ``instances`` for VMs, as in the API. Raises ``click.BadParameter``."""
         plural = f"{str(value).lower().removesuffix('s')}s"
-        return super().convert(plural if plural in KINDS else value, param, ctx)
+        kind = super().convert(plural if plural in KINDS else value, param, ctx)
+        return "instances" if kind == "vms" else kind
 
 
 @click.command("get", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)

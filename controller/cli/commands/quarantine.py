@@ -61,5 +61,7 @@ def command(**options: Any) -> int:
     if bool(request.seconds) == request.cancel:
         raise click.UsageError("use either --for, such as --for 48h, or --cancel")
     if (request.seconds or 0) > _LONGEST_SECONDS:
-        raise click.UsageError("--for allows at most 90d; to keep it longer, add `evenkeel hold`")
+        raise click.UsageError(
+            "--for allows at most 90d; to keep it longer, add a hold with the command `hold`"
+        )
     return quarantine(request)

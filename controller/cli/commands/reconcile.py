@@ -1,10 +1,10 @@
-"""``evenkeel reconcile``: changes fleets to match their specs, or shows the plan."""
+"""``evenkeel reconcile`` and ``plan``: change fleets to match their specs, or show the plan."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -42,59 +42,70 @@ Examples:
   evenkeel reconcile specs/ --apply plan.json
 """
 
+_PLAN = """Show what reconcile would change in the fleets in PATH; change nothing.
 
-_OPTIONS = (
-    click.option(
+This is the same as `evenkeel reconcile --dry-run`.
+
+\b
+Examples:
+  evenkeel plan
+  evenkeel plan specs/web.yaml --detailed-exitcode
+  evenkeel plan --base origin/main -o markdown
+  evenkeel plan --out plan.json
+"""
+
+_OPTIONS = {
+    "dry-run": click.option(
         "--dry-run",
         is_flag=True,
         envvar="EVENKEEL_DRY_RUN",
         help="Show the plan; change nothing.",
     ),
-    click.option(
+    "until-converged": click.option(
         "--until-converged",
         is_flag=True,
         envvar="EVENKEEL_UNTIL_CONVERGED",
         help="Repeat until all fleets match their specs.",
     ),
-    click.option(
+    "timeout": click.option(
         "--timeout",
         type=Seconds(min=0),
         envvar="EVENKEEL_TIMEOUT",
         metavar="SECONDS",
         help=f"With --until-converged: give up after this time. Default: {DEFAULT_TIMEOUT_SECONDS:.0f}",
     ),
-    click.option(
+    "observed": click.option(
         "--observed",
         envvar="EVENKEEL_OBSERVED",
         type=click.Path(path_type=Path),
-        help="With --dry-run: plan from a saved observation instead of the provider.",
+        help="For a dry run: plan from a saved observation instead of the provider.",
     ),
-    click.option(
+    "base": click.option(
         "--base",
         envvar="EVENKEEL_BASE",
         metavar="COMMIT",
-        help="With --dry-run: also show fleets whose specs were removed since this git commit.",
+        help="For a dry run: also show fleets whose specs were removed since this git commit.",
     ),
-    click.option(
+    "out": click.option(
         "--out",
         envvar="EVENKEEL_OUT",
         type=click.Path(path_type=Path),
-        help="With --dry-run: save the plan to a file for --apply.",
+        help="For a dry run: save the plan to a file for reconcile --apply.",
     ),
-    click.option(
+    "apply": click.option(
         "--apply",
         "saved",
         envvar="EVENKEEL_APPLY",
         type=click.Path(path_type=Path),
         help="Apply a saved plan, unless the fleets or specs have changed since.",
     ),
-    click.option(
+    "audit": click.option(
         "--audit",
         envvar="EVENKEEL_AUDIT",
         type=click.Path(path_type=Path),
         help="Audit trail: record each change in this file before it is sent.",
     ),
-    click.option(
+    "approve": click.option(
         "--approve",
         "tokens",
         multiple=True,
@@ -102,40 +113,53 @@ _OPTIONS = (
         metavar="TOKEN",
         help="Approve changes that wait for approval; can be repeated.",
     ),
-    click.option(
+    "detailed-exitcode": click.option(
         "--detailed-exitcode",
         is_flag=True,
         envvar="EVENKEEL_DETAILED_EXITCODE",
         help="Exit with 2 if changes are pending, with 3 if they are blocked.",
     ),
-    allow_group_option,
-)
+    "allowed_groups": allow_group_option,
+}
 
 
-def _mode_options(function: Callable[..., int]) -> Callable[..., int]:
-    """Add the options for making and applying plans."""
+_ONLY_FOR_CHANGES = ("dry-run", "until-converged", "timeout", "apply")
+
+
+def _command(name: str, text: str, *, only_plans: bool) -> click.Command:
+    """Return ``reconcile``, or the same command with ``--dry-run`` always set."""
+
+    def run(
+        paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer, **modes: Any
+    ) -> int:
+        from controller.cli.handlers.reconcile import ReconcileRequest, reconcile
+
+        modes |= {"dry_run": True} if only_plans else {}
+        request = ReconcileRequest(paths=paths, source=source, printer=printer, **modes)
+        _check(request := _applicable(request))
+        return reconcile(request)
+
+    left_out = _ONLY_FOR_CHANGES if only_plans else ()
+    options = (
+        specs_argument,
+        *(option for key, option in _OPTIONS.items() if key not in left_out),
+        prices_option,
+        source_options,
+        lease_options,
+        printer_options(["text", "json", "yaml", "markdown"]),
+    )
+    function: Callable[..., int] = run
     # Decorators apply from the last to the first; the help lists them in the order above.
-    for option in reversed(_OPTIONS):
+    for option in reversed(options):
         function = option(function)
-    return function
+    return click.command(name, cls=StrictCommand, help=text, epilog=f"\b\n{EXIT_CODES}")(function)
 
 
-@click.command("reconcile", cls=StrictCommand, help=_HELP, epilog=f"\b\n{EXIT_CODES}")
-@specs_argument
-@_mode_options
-@prices_option
-@source_options
-@lease_options
-@printer_options(["text", "json", "yaml", "markdown"])
-def command(
-    paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer, **modes: object
-) -> int:
-    """Check the combination of options, then run the command."""
-    from controller.cli.handlers.reconcile import ReconcileRequest, reconcile
-
-    request = ReconcileRequest(paths=paths, source=source, printer=printer, **modes)  # type: ignore[arg-type]  # click has checked
-    _check(request := _applicable(request))
-    return reconcile(request)
+commands = {
+    "reconcile": _command("reconcile", _HELP, only_plans=False),
+    "plan": _command("plan", _PLAN, only_plans=True),
+}
+command = commands["reconcile"]
 
 
 def _applicable(request: ReconcileRequest) -> ReconcileRequest:

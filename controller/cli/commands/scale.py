@@ -80,7 +80,7 @@ def command(**options: Any) -> int:
         ),
         (
             is_edit and (request.yes or request.owner),
-            "--yes and --owner are for overrides and need --for; an edit is approved with `evenkeel approve`",
+            "--yes and --owner are for overrides and need --for; an edit is approved with the command `approve`",
         ),
         (
             (request.seconds or 0) > _MAX_DAYS * 86400,

@@ -21,6 +21,7 @@ from controller.cli.config.notify import read_receivers
 from controller.cli.config.settings import COMMAND_LINE_ONLY, Setting, settings_of
 from controller.cli.config.waves import read_policy
 from controller.cli.options.durations import Seconds, has_unit
+from controller.core.model.suggestions import shell_command
 from controller.spec.diagnostic import Diagnostic, Span, sort_diagnostics
 from controller.spec.error_codes import Code
 from controller.spec.suggest import closest_field, describe_value, suggest_value
@@ -218,7 +219,7 @@ class _Reader:
         remedy = (
             f"did you mean `{meant}`?"
             if meant
-            else "`evenkeel --config none config view` lists all settings"
+            else f"`{shell_command('--config', NO_FILE, 'config', 'view')}` lists all settings"
         )
         if key in _DEFINITIONS:
             remedy = f"{key} apply to all commands: move them to the top level"

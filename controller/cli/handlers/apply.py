@@ -29,6 +29,7 @@ from controller.cli.handlers.scale_set_tags import CommandOptions
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
 from controller.cli.output.suggested_command import suggested_command
+from controller.core.model.suggestions import suggest
 from controller.core.protection.approval_tokens import is_token_of
 from controller.formats.views.plan_rows import totals_of
 from controller.sources.first_boot_files import read_referenced_file
@@ -129,7 +130,7 @@ def _edits(request: ApplyRequest) -> tuple[list[SpecEdit], list[str]]:
                 continue
             edits.append(placement.edit_for(fleet, content))
         if edits[-1].fleet.suspended and not fleet.suspended:
-            notes.append(f"{fleet.title} stays paused until `evenkeel resume {fleet.title}`.")
+            notes.append(f"{fleet.title} stays paused until {suggest('resume', fleet.title)}.")
     return [as_daemon_reads(request, one) for one in edits], notes
 
 

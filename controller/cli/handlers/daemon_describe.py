@@ -16,9 +16,7 @@ if TYPE_CHECKING:
 def describe_at(url: str, name: str, printer: Printer) -> int:
     """Print the daemon's description of a fleet. Raises ``CommandError``."""
     path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/describe"
-    printer.data(
-        legible(Server(url, printer).text(path, width=str(printer.out.table_width), server=url))
-    )
+    _print(Server(url, printer).text(path, width=str(printer.out.table_width), server=url), printer)
     return Exit.DONE
 
 
@@ -27,7 +25,7 @@ def rollout_at(url: str, name: str, printer: Printer) -> int:
     path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/rollout"
     if printer.output == "text":
         width = str(printer.out.table_width)
-        printer.data(legible(Server(url, printer).text(path, form="text", width=width)))
+        _print(Server(url, printer).text(path, form="text", width=width), printer)
     else:
         printer.document(Server(url, printer).document(path))
     return Exit.DONE
@@ -59,7 +57,11 @@ def _explain(url: str, name: str, instance: str, printer: Printer) -> int:
     server = Server(url, printer)
     if printer.output == "text":
         width = str(printer.out.table_width)
-        printer.data(legible(server.text(path, form="text", width=width, **query)))
+        _print(server.text(path, form="text", width=width, **query), printer)
     else:
         printer.document(server.document(path, **query))
     return Exit.DONE
+
+
+def _print(text: str, printer: Printer) -> None:
+    printer.data(printer.invocation.complete(legible(text)))

@@ -14,6 +14,7 @@ from controller.cli.handlers.receivers import check_urls
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import Paint
 from controller.core.doctor.checks import Result, Topic
+from controller.core.model.suggestions import suggest
 from controller.engine.doctor import endpoints, examination
 from controller.engine.system import event_loop
 from controller.formats.text import without_controls
@@ -74,7 +75,7 @@ def _of_specs(paths: Sequence[str], specs: Loaded) -> Check:
     topic = Topic("specs", " ".join(paths))
     if errors := [one for one in specs.diagnostics if one.is_error]:
         words = f"{counted(len(errors), 'error')}, so not all fleets are checked; {errors[0].file}: {errors[0].message}"
-        return topic.failed(words, "correct the errors that `evenkeel validate` shows")
+        return topic.failed(words, f"correct the errors that {suggest('validate')} shows")
     return topic.ok(counted(len(specs.fleets), "valid fleet"))
 
 

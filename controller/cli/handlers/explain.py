@@ -151,7 +151,7 @@ def _not_found(fleet: str, name: str, trail: Path | None, gaps: Sequence[str]) -
     return CommandError(
         "; ".join((f"fleet {fleet} has no instance {name}", history, *gaps)),
         hint="list its instances:",
-        command=suggested_command("get", "instances", fleet),
+        command=suggested_command("get", "vms", fleet),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.model.suggestions import suggest
 from controller.spec.error_codes import MEANINGS, Code
 from controller.spec.error_remedies import REMEDIES
 
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
 
 _EFFECT = (
     "An error freezes the fleet of its spec and no other; a warning stops nothing. "
-    "`evenkeel validate PATH` shows the line, and the remedy for that case."
+    f"{suggest('validate')} shows the line, and the remedy for that case."
 )
 
 
@@ -27,7 +28,7 @@ def explain_code(name: str, printer: Printer) -> int:
     if not is_code(name):
         raise CommandError(
             f"there is no error code {name}, and no fleet of this name",
-            hint="a newer version of Evenkeel may have it; `evenkeel man` lists the codes of this one",
+            hint=f"a newer version of Evenkeel may have it; {suggest('man')} lists the codes of this one",
         )
     code = Code(name)
     remedy = REMEDIES[code]

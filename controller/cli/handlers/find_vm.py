@@ -8,7 +8,7 @@ from controller.cli.handlers.daemon_client import Server, known_fleets, objects,
 from controller.cli.handlers.load_specs import forms_of, read_specs
 from controller.cli.handlers.observe_fleets import Prepared, observe_prepared
 from controller.cli.handlers.open_provider import open_provider
-from controller.cli.output.exit_codes import CommandError
+from controller.cli.output.exit_codes import CommandError, Exit
 from controller.core.acceptance.labels import FleetVms, fleet_of_vm
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ def with_fleet(
 
 def _fleet_of(name: str, fleets: Sequence[FleetVms]) -> str:
     if any(name == one.name for one in fleets):
-        raise CommandError(f"{name} is a fleet, not a VM", hint=f"write {name}/VM")
+        raise CommandError(f"{name} is a fleet, not a VM", hint=f"write {name}/VM", code=Exit.USAGE)
     if fleet := _find(name, fleets):
         return fleet
     unknown = ", ".join(one.label for one in fleets if one.vms is None)

@@ -14,6 +14,7 @@ from controller.cli.handlers.scale_set_tags import CommandOptions, open_access, 
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import HOLD
 from controller.core.protection.deletion_blockers import hold_of
 from controller.engine.actions.hold_tag import held_by_other, hold_problem, hold_tags
@@ -57,9 +58,7 @@ def hold_instance(request: HoldRequest) -> int:
     notes = [] if hold or member.hold else [f"It has no tag {HOLD}."]
     if hold:
         end = (
-            moment(hold.until)
-            if hold.until
-            else f"`evenkeel hold {fleet.title}/{member.name} --cancel`"
+            moment(hold.until) if hold.until else suggest("hold --cancel", fleet.title, member.name)
         )
         notes.append(f"{hold.owner} holds it until {end}.")
     elif other := hold_of(fleet, context.observed, replace(member, hold=None), context.now):

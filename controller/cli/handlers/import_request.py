@@ -155,7 +155,7 @@ def inventories_of_file(request: ImportRequest, target: Target) -> list[Inventor
             f"{file} has no {'such ' if names else ''}scale set",
             f"it has {some(names)}"
             if names
-            else "to read a group from Azure instead: evenkeel import --all GROUP",
+            else "to read a resource group from Azure instead, name it with --all",
         )
     for one in meant:
         ref = one.ref
@@ -217,7 +217,7 @@ def _in_template(
     if unknown and not any(target.matches(one.ref) for one in found):
         raise CannotImportError(
             f"no scale set was found in {file}, and these values are unknown: {', '.join(unknown)}",
-            "add --set or --parameters, or read the group from Azure instead: evenkeel import --all GROUP",
+            "add --set or --parameters, or read the resource group from Azure with --all",
         )
     advice = (
         f"Remove the scale set and its VMs from {quoted(file)}: deploying it again would undo the adoption. "

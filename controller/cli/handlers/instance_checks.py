@@ -8,6 +8,7 @@ from controller.cli.output.exit_codes import CommandError
 from controller.core.disruption import disruption_records, remaining_budget
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import LEAVING
 from controller.core.rollout import advance
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Action
     from providers.base import Document
 
-WHO_ACTS = "The daemon starts within a minute. Without a daemon, run evenkeel reconcile with --until-converged."
+WHO_ACTS = f"The daemon starts within a minute. Without a daemon, run {suggest('reconcile --until-converged')}."
 
 _SPARE = 48
 """Characters of ``evenkeel-leaving`` that requests leave free.
@@ -51,14 +52,15 @@ def find_member(
             hint=f"to manage it, add it to spec.adopt of {title}",
         )
     if found in context.observed.warm and not may_be_warm:
+        count = sum(pool.count - pool.spare_in_force for pool in context.fleet.pools) + 1
         raise CommandError(
             f"{found.name} is in the warm pool of fleet {title}, so only a scale-out starts it",
-            hint=f"to add an instance: evenkeel scale {title} --min {sum(pool.count - pool.spare_in_force for pool in context.fleet.pools) + 1} --for 1h",
+            hint=f"to add a VM: {suggest('scale --for 1h', title, more=['--min', str(count)])}",
         )
     if found in context.observed.quarantined and not (may_be_warm or may_be_quarantined):
         raise CommandError(
             f"{found.name} is in quarantine",
-            hint=f"to put it back into service: evenkeel quarantine {title}/{found.name} --cancel",
+            hint=f"to put it back into service: {suggest('quarantine --cancel', title, found.name)}",
         )
     if must_stay and classify(found.instance, context.now) is Phase.DELETING:
         raise CommandError(f"{found.name} is being deleted")

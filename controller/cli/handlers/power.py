@@ -27,6 +27,7 @@ from controller.core.gate import commands
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
+from controller.core.model.suggestions import suggest
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance
@@ -260,7 +261,6 @@ def _drains_first(request: PowerRequest, context: PlanningContext, member: Membe
 
 def _afterwards(request: PowerRequest, context: PlanningContext, member: Member) -> Iterator[str]:
     """Say what lasts after the command."""
-    target = f"{context.fleet.title}/{member.name}"
     record = context.disruption_records.get(member.name)
     if request.action is Action.DRAIN:
         pool, wanted = context.pools.get(member.name), context.fleet.drain
@@ -269,7 +269,7 @@ def _afterwards(request: PowerRequest, context: PlanningContext, member: Member)
             yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."
         yield instance_checks.next_pass(context)
     if request.action is Action.DRAIN or (record and _is_drained_by_person(record)):
-        yield f"It stays drained until `evenkeel drain {target} --cancel`."
+        yield f"It stays drained until {suggest('drain --cancel', context.fleet.title, member.name)}."
     elif request.action is Action.START and record:
         yield from _restoration(context, record)
 
@@ -294,7 +294,7 @@ def _withdraw(request: PowerRequest, context: PlanningContext, member: Member) -
     if record.acted_at is not None:
         raise CommandError(
             f"the request to {request.verb} {member.name} was already sent to Azure",
-            hint=f"to undo it, run `evenkeel start {context.fleet.title}/{member.name}`"
+            hint=f"to undo it, run {suggest('start', context.fleet.title, member.name)}"
             * record.is_by_person,
         )
     return Decision(
@@ -316,7 +316,7 @@ async def _send(
     except OutcomeUnknown as error:
         raise CommandError(
             f"{member.name}: it is unknown whether Azure has accepted the request: {error}",
-            hint=f"check the VM with `evenkeel get instances {fleet.title}` before you repeat the command",
+            hint=f"check the VM with {suggest('get vms', fleet.title)} before you repeat the command",
         ) from error
     except ProviderError as error:
         await _take_back(request, access, context_of(fleet, report), member)

@@ -82,6 +82,7 @@ def lines_of(
         _rows(kind, items, now, form),
         width=printer.out.table_width,
         fold=printer.out.live and kind == "events",
+        invocation=printer.invocation if kind == "events" else None,
     )
     return lines if printing.headers else lines[1:]
 

@@ -24,6 +24,7 @@ from controller.core.lifecycle import tag_copies
 from controller.core.model import roles, tag_values
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import QUARANTINE, ROLE
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.data_disks import data_disks_deleted_with
@@ -64,7 +65,7 @@ def quarantine(request: QuarantineRequest) -> int:
         request.instance[1],
     )
     if not request.cancel:
-        _check_fleet(fleet)
+        _check_fleet(fleet, name)
     what = "ends the quarantine of" if request.cancel else "requests the quarantine of"
     why = request.recording.sentence(f"{what} {name}{' with --force' * request.force}")
     change = TagChange(lambda context: new_tags(request, context), why, by_name=not request.cancel)
@@ -104,7 +105,7 @@ def _role_step(request: QuarantineRequest, context: PlanningContext, why: str) -
     return None
 
 
-def _check_fleet(fleet: Fleet) -> None:
+def _check_fleet(fleet: Fleet, name: str) -> None:
     conflicts = {
         "quorum: the VM could still vote": fleet.quorum,
         "identity: the next VM needs the disks and the address of its slot": fleet.identity,
@@ -112,7 +113,7 @@ def _check_fleet(fleet: Fleet) -> None:
     for words in filter(conflicts.get, conflicts):
         raise CommandError(
             f"fleet {fleet.title} has no quarantine, because its spec has {words}",
-            hint="use `evenkeel drain` and `evenkeel hold`",
+            hint=f"use {suggest('drain', fleet.title, name)} and {suggest('hold', fleet.title, name)}",
         )
 
 
@@ -145,12 +146,13 @@ def _check_member(request: QuarantineRequest, context: PlanningContext, member: 
     if member.adopted or member.name not in context.pools:
         why = "it is adopted" if member.adopted else "its pool is not in the spec"
         raise CommandError(
-            f"{refused}: {why}", hint="use `evenkeel drain`, later `evenkeel replace`"
+            f"{refused}: {why}",
+            hint=f"use {suggest('drain', context.fleet.title, member.name)}, later {suggest('replace', context.fleet.title, member.name)}",
         )
     if member.instance.power_state is not PowerState.RUNNING or member in context.by_phase.creating:
         raise CommandError(
             f"{refused}: it is not running, so it cannot be drained",
-            hint="to keep it as it is, use `evenkeel hold`",
+            hint=f"to keep it as it is, use {suggest('hold', context.fleet.title, member.name)}",
         )
     disks = data_disks_deleted_with(member.instance)
     if disks != () and not request.delete_data_disks:

@@ -21,6 +21,7 @@ from controller.engine.system.clock import WallClock
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from controller.core.model.suggestions import Invocation
     from controller.engine.daemon.pass_log import PassLog
     from controller.engine.daemon.state_store import StateStore
     from controller.engine.notifications.receiver import Receiver
@@ -49,11 +50,14 @@ def start_notifications(
     log: PassLog,
     *,
     simulated: bool,
+    invocation: Invocation | None = None,
 ) -> asyncio.Task[None]:
     """Start the task that notifies the receivers until it is cancelled."""
     around = Surroundings(
         view=store.view,
-        deliver=partial(deliver, environment=os.environ, simulated=simulated),
+        deliver=partial(
+            deliver, environment=os.environ, simulated=simulated, invocation=invocation
+        ),
         clock=composition.clock,
         timer=composition.monotonic_clock,
         host=state.host,

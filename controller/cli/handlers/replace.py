@@ -17,6 +17,7 @@ from controller.core.disruption import disruption_records, power
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tag_values
 from controller.core.model.reasons import REPLACEMENTS
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import LEAVING
 from controller.core.plan import plan
 from controller.core.protection import disruption_blockers
@@ -143,7 +144,7 @@ def _notes(
         if context.fleet.update.rolling:
             yield "A rollout still replaces those that are outdated."
         for member in power.stopped_among(_replaced_among(context, members)):
-            yield f"{member.name} stays off until `evenkeel start {context.fleet.title}/{member.name}`."
+            yield f"{member.name} stays off until {suggest('start', context.fleet.title, member.name)}."
         return
     yield instance_checks.next_pass(context)
     for member in members:

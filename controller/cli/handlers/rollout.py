@@ -12,6 +12,7 @@ from controller.cli.handlers.rollout_status import daemon_with_other_template, d
 from controller.cli.handlers.scale_set_tags import CommandOptions, TagChange, open_access
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.core.model.phrases import some
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import ROLLOUT, WAVE
 from controller.core.protection import adopted_commands
 from controller.core.rollout import advance, control
@@ -113,7 +114,7 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
         if any(one.state is not State.ROLLED_BACK or one.good == one.target for one in chosen):
             raise CommandError(
                 f"rollout restart {title} is not possible: it replaces VMs, and update.replace is Never",
-                hint="remove update.replace from the spec, or name the VMs in `evenkeel replace`",
+                hint="remove update.replace from the spec, or name the VMs in the command `replace`",
             )
     return control.after_command(context, action, pool)
 
@@ -129,7 +130,7 @@ def _other_template(context: PlanningContext) -> CommandError | None:
     if differs_from_record(context):
         return CommandError(
             f"{title} was last reconciled with another template than this spec has",
-            hint="use the specs that were last applied; to apply this edit, run `evenkeel reconcile` first",
+            hint=f"use the specs that were last applied; to apply this edit, run {suggest('reconcile')} first",
         )
     return None
 
@@ -160,7 +161,7 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
     if left_out := adopted_commands.left_out(before, action, chosen):
         lines.append(f"This leaves out {some(left_out)}: {adopted_commands.WHY[action]}.")
     if any(one.pause for one in after):
-        return [*lines, f"It stays paused until `evenkeel rollout resume {title}`."]
+        return [*lines, f"It stays paused until {suggest('rollout resume', title)}."]
     if is_paused and action is not Command.RESUME:
         lines.append("This also ends the pause.")
     return [*lines, instance_checks.next_pass(before)]

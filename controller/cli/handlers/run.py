@@ -11,16 +11,13 @@ import socket
 import sys
 from dataclasses import dataclass, field, replace
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
 from controller.cli.config.current import configured_hooks, configured_metrics, configured_receivers
-from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.handlers.receivers import check_urls, start_notifications
 from controller.cli.handlers.rollout_status import status_of
 from controller.cli.options.advertised_address import advertised_url
-from controller.cli.options.definitions import DEFAULT_STATE
 from controller.cli.output.daemon_text import DaemonDescriptions
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.rollout_text import status_document, status_lines
@@ -79,11 +76,13 @@ from providers.observation import ScaleSetLister
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from datetime import timedelta
+    from pathlib import Path
 
     from controller.cli.handlers.leases import LeaseOptions
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.options.spot_notices import NoticeOptions
     from controller.cli.output.printer import Printer
+    from controller.core.model.suggestions import Invocation
     from controller.engine.daemon.state_store import FleetState, StateStore
     from controller.engine.lease.fleet_lease import FleetLease
     from controller.engine.setup.compose import Composition
@@ -159,17 +158,16 @@ def run(request: RunRequest) -> int:
 
 def offers_of(request: RunRequest) -> Offers:
     """Return the offers of the status page, whose commands use the daemon's provider and audit trail."""
-    source, state_directory = request.source, request.leasing.state_directory
-    simulated = {"--state": None if source.state == Path(DEFAULT_STATE) else source.state}
-    azure = {"--provider": "azure", "--arm-url": source.arm_url, "--arm-ca": source.arm_ca}
-    options = azure if source.provider == "azure" else simulated
-    words = tuple(word for name, value in options.items() if value for word in (name, str(value)))
-    is_default = state_directory == Path(DEFAULT_STATE_DIRECTORY)
-    trail = () if is_default else ("--state-dir", str(state_directory))
+    return Offers(request.access is not None, _invocation(request))
+
+
+def _invocation(request: RunRequest) -> Invocation:
+    """Return how those who read the page or a notification reach the daemon's fleets."""
     # No other process can read the file of a simulated region.
     host, port = request.listen
-    server = f"localhost:{port}" if options is simulated and host in _LOOPBACK and port else ""
-    return Offers(request.access is not None, words, trail, server)
+    is_needed = request.source.provider != "azure" and host in _LOOPBACK and port
+    server = {"--server": [f"localhost:{port}"]} if is_needed else {}
+    return replace(request.printer.invocation, server=server, server_acts=False)
 
 
 def raise_open_file_limit() -> None:
@@ -286,7 +284,13 @@ class _Run:
             return None
         simulated = not self._is_azure or bool(self.request.source.arm_url)
         return start_notifications(
-            receivers, service.store, self.composition, self.state, log, simulated=simulated
+            receivers,
+            service.store,
+            self.composition,
+            self.state,
+            log,
+            simulated=simulated,
+            invocation=_invocation(self.request),
         )
 
     def _settings(self) -> ServiceSettings:

@@ -128,7 +128,10 @@ def frame(sample: Sample, screen: Screen) -> list[str]:
         lines += screen.wrap(cause, "    ", first="").splitlines()
     if sample.events:
         rows = table("events", sample.events, fleets.now)
-        lines += ["", *print_columns(rows, width=screen.table_width, fold=True)]
+        lines += [
+            "",
+            *print_columns(rows, width=screen.table_width, fold=True, invocation=screen.invocation),
+        ]
     return lines
 
 

@@ -14,6 +14,7 @@ import click
 from controller.cli.options.web_address import web_address
 from controller.cli.output.printer import Printer
 from controller.cli.output.screen import shorten
+from controller.cli.output.suggested_command import SPEC_ARGUMENTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from controller.cli.options.output_format import FormType
 
 DEFAULT_SPECS = "specs/"
-SPEC_ARGUMENTS = "path_arguments"
 DEFAULT_STATE = ".evenkeel/region.json"
 IN_MEMORY = "none"
 DEFAULT_TIMEOUT_SECONDS = 3600.0

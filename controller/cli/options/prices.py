@@ -12,6 +12,7 @@ import click
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.printer import Printer
 from controller.cli.output.screen import legible, shorten
+from controller.cli.output.suggested_command import HIDDEN_VALUES
 from controller.engine.system.clock import WallClock
 from controller.formats.documents.price_file import PriceFileError, PriceReader
 from providers.encodings import MAX_DOCUMENT_BYTES, NotTextError, decode_text, read_limited
@@ -27,6 +28,7 @@ _HINT = "save the responses of Azure's Retail Prices API as docs/concepts/cost.m
 def _remember(context: click.Context, parameter: click.Parameter, given: str | None) -> None:
     if not given or given == "none" or context.resilient_parsing:
         return
+    context.meta.setdefault(HIDDEN_VALUES, {})[parameter.name] = given
     context.meta[_KEY] = file = PriceFile(given)
     if context.get_parameter_source(parameter.name or "") is click.core.ParameterSource.COMMANDLINE:
         file.require()

@@ -12,8 +12,9 @@ import click
 from click.core import ParameterSource
 
 from controller.cli.config.settings import settings_of
-from controller.cli.options.definitions import DEFAULT_SPECS, SPEC_ARGUMENTS
+from controller.cli.options.definitions import DEFAULT_SPECS
 from controller.cli.output.standard_output import HelpAsOutput
+from controller.cli.output.suggested_command import SPEC_ARGUMENTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

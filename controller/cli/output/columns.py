@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import textwrap
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from controller.cli.output.screen import legible
-from controller.formats.redact import redact_text
+from controller.cli.output.screen import legible, wrap_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from controller.core.model.suggestions import Invocation
 
 GAP = "   "
 NARROW_GAP = "  "
@@ -26,12 +26,16 @@ def print_columns(
     width: int | None = None,
     fold: bool = False,
     at_least: Sequence[int] = (),
+    invocation: Invocation | None = None,
 ) -> list[str]:
     """Return the lines of a table. All rows must have the same number of cells.
 
     If the table is wider than ``width``, its columns are two spaces apart. ``fold``: if that is still too wide, the
     last column is wrapped. ``at_least`` are the widths of the columns in earlier parts of the table.
+    ``invocation`` completes the commands in the last column.
     """
+    if invocation is not None:
+        rows = [(*row[:-1], invocation.complete(row[-1])) for row in rows]
     shown = [[legible(cell).replace("\n", " ") for cell in row] for row in rows]
     widths = [max(map(display_width, column)) for column in zip(*shown, strict=True)]
     widths = list(map(max, widths, at_least)) or widths
@@ -66,6 +70,4 @@ def _lines(row: Sequence[str], widths: Sequence[int], gap: str, room: int | None
 
 
 def _broken(text: str, room: int) -> list[str]:
-    return textwrap.wrap(
-        redact_text(text), room, break_long_words=False, break_on_hyphens=False
-    ) or [""]
+    return wrap_text(text, room, "", "").split("\n")

@@ -20,7 +20,7 @@ from controller.cli.output.explain_text import (
 )
 from controller.cli.output.history_text import deletions_text
 from controller.cli.output.screen import Screen
-from controller.cli.output.suggested_command import shell_command
+from controller.core.model.suggestions import shell_command
 from controller.formats.views.age import age, human_duration, last_seen
 from controller.web.api import fleet_view_of
 
@@ -55,7 +55,7 @@ class DaemonDescriptions:
                 sections_of(
                     fleet_view,
                     screen,
-                    all_instances=_listing("instances", state, address),
+                    all_instances=_listing("vms", state, address),
                     frozen=detail,
                 )
             )

@@ -61,7 +61,7 @@ def describe_text(fleet_view: FleetView, screen: Screen) -> str:
     sections = sections_of(
         fleet_view,
         screen,
-        all_instances=suggested_command("get", "instances", fleet_view.plan.fleet),
+        all_instances=suggested_command("get", "vms", fleet_view.plan.fleet),
         command=suggested_command("reconcile", *paths_to_reconcile(file)),
     )
     events: Section = ("Events", _events(fleet_view, screen))
@@ -140,7 +140,11 @@ def condition_lines(
     rows = [("TYPE", "STATUS", "REASON", "MESSAGE")]
     rows += [(one.type, one.status, one.reason, refer(one.message, printed)) for one in conditions]
     return (
-        _indented(print_columns(rows, width=screen.table_width - 2, fold=True))
+        _indented(
+            print_columns(
+                rows, width=screen.table_width - 2, fold=True, invocation=screen.invocation
+            )
+        )
         if conditions
         else []
     )
@@ -328,7 +332,11 @@ def _events(fleet_view: FleetView, screen: Screen) -> list[str]:
         )
         for one in events
     ]
-    lines = _indented(print_columns(rows, gap="  ", width=screen.table_width - 2, fold=True))
+    lines = _indented(
+        print_columns(
+            rows, gap="  ", width=screen.table_width - 2, fold=True, invocation=screen.invocation
+        )
+    )
     return lines if events else ["  none"]
 
 

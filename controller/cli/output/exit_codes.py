@@ -8,6 +8,7 @@ from typing import IO, Any
 import click
 
 from controller.cli.output.screen import Screen, shorten_words
+from controller.cli.output.suggested_command import current_invocation
 from controller.formats.redact import redact_text
 
 
@@ -52,16 +53,17 @@ class CommandError(click.ClickException):
         self.hint = hint
         self.command = command
         self.code = code
+        # The command has ended when the error is shown.
+        self.invocation = current_invocation()
 
     def show(self, file: IO[Any] | None = None) -> None:
         """Print the message and the hint below it, wrapped at 80 columns. The command stays whole, so that it can be copied."""
-        screen = Screen()
-        first, *more = redact_text(self.message).splitlines()
+        screen = Screen(invocation=self.invocation)
+        first, *more = shorten_words(redact_text(self.message)).splitlines()
         lines = [screen.wrap(f"evenkeel: {first}", "  ", first="")]
         lines += [screen.wrap(line.strip(), "    ", first="  ") for line in more]
         if self.hint:
-            lines.append(screen.wrap(self.hint, "  ", first="  "))
-        lines = [shorten_words("\n".join(lines))]
+            lines.append(screen.wrap(shorten_words(redact_text(self.hint)), "  ", first="  "))
         if self.command:
             lines.append(f"    {redact_text(self.command)}")
         click.echo("\n".join(lines), err=file is None, file=file)

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from controller.cli.output.columns import pad
-from controller.cli.output.suggested_command import suggested_command
 from controller.formats.views import deletion_facts
 from controller.formats.views.phrases import counted
 from controller.formats.views.problem_facts import cause_words, state_words
@@ -21,8 +19,6 @@ if TYPE_CHECKING:
 
 MAX_PROBLEMS = 20
 """More VMs with a problem are only counted."""
-
-_COMMAND = re.compile(r"`evenkeel (start|restart|replace) ([^`]+)`")
 
 
 def deletions_text(found: Sequence[Deletion], screen: Screen) -> str:
@@ -49,15 +45,9 @@ def problem_lines(problems: Sequence[MemberProblem], now: datetime, screen: Scre
 
 
 def problem_pairs(problem: MemberProblem) -> list[tuple[str, str]]:
-    """Return the cause and the next step. Commands get the options that lead to the same fleet."""
-    remedy = _COMMAND.sub(
-        lambda found: f"`{_with_options(found[1], *found[2].split())}`", problem.remedy
-    )
-    return [("cause", cause_words(problem)), ("to do" if problem.needs_person else "next", remedy)]
-
-
-def _with_options(name: str, target: str, *options: str) -> str:
-    return suggested_command(name, target, options=options)
+    """Return the cause and the next step."""
+    label = "to do" if problem.needs_person else "next"
+    return [("cause", cause_words(problem)), (label, problem.remedy)]
 
 
 def _pairs(lines: Sequence[tuple[str, str]], screen: Screen, margin: str) -> list[str]:

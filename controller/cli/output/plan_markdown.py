@@ -8,8 +8,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.cli.output.screen import Screen, legible
+from controller.cli.output.suggested_command import current_invocation
 from controller.cli.output.zone_picture import draw, legend, planned_rows
 from controller.core.model.phrases import until_approved
+from controller.core.model.suggestions import PROGRAM, SUGGESTION, shell_command
 from controller.formats.views import cost as costs
 from controller.formats.views import plan_rows
 from controller.formats.views.phrases import counted
@@ -29,6 +31,7 @@ if TYPE_CHECKING:
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.plan_rows import Row, Unplanned
 
+_RECONCILE = shell_command("reconcile")
 _PAPER = Screen(colour=False, unicode=True)
 _SPECIAL = str.maketrans({char: f"\\{char}" for char in "\\`*_[]<>|~#"})
 
@@ -47,7 +50,7 @@ def plan_markdown(
     views: Sequence[PlanView],
     *,
     unplanned: Sequence[Unplanned] = (),
-    command: str = "evenkeel reconcile PATH",
+    command: str = _RECONCILE,
     paths: str = "",
 ) -> str:
     """Return the whole plan as Markdown. Sections of fleets with changes are open.
@@ -91,7 +94,7 @@ def _shortened(head: Sequence[str], views: Sequence[PlanView], command: str) -> 
     """Return as much of the plan as fits: first one line for each fleet, then whole sections."""
     remark = (
         "> This plan is too long for a comment and has been shortened. "
-        f"For the whole plan run {_code(f'{command} --dry-run')}"
+        f"For the whole plan run `{command} --dry-run`"
     )
     blocks = [*head, remark]
     lines = [f"- {_summary(view.plan)}" for view in views]
@@ -208,18 +211,20 @@ def _approval(approval: Approval, plan: Plan, command: str) -> str:
         return f"Approved: {_plain(approval.why)}"
     return (
         f"**Waiting for approval**; {until_approved(plan)}. {_plain(approval.why)} "
-        f"Approve with {_code(f'{command} --approve {approval.token}')}, or add "
+        f"Approve with `{command} --approve {approval.token}`, or add "
         f"`evenkeel/approve: {approval.token}` under `metadata.annotations`."
     )
 
 
-def _code(text: str) -> str:
-    """Return a text as code. Two backquotes around it let it contain one."""
-    return f"`` {text} ``" if "`" in text else f"`{text}`"
-
-
 def _plain(text: str) -> str:
-    """Escape a text for Markdown, also inside a table, and prevent mentions of users."""
-    return (
-        legible(text).replace("\n", " ").translate(_SPECIAL).replace("@", "@\N{ZERO WIDTH SPACE}")
-    )
+    """Escape a text for Markdown, also inside a table, and prevent mentions of users. Suggested commands stay code."""
+    first, *rest = SUGGESTION.split(legible(text).replace("\n", " "))
+    parts = [_escaped(first)]
+    for words, after in zip(rest[::2], rest[1::2], strict=True):
+        command = current_invocation().complete(f"`{PROGRAM} {words}`")
+        parts += [command.replace("|", "\\|"), _escaped(after)]
+    return "".join(parts)
+
+
+def _escaped(text: str) -> str:
+    return text.translate(_SPECIAL).replace("@", "@\N{ZERO WIDTH SPACE}")

@@ -13,6 +13,7 @@ from controller.cli.output.columns import display_width, pad
 from controller.cli.output.screen import Paint, shorten
 from controller.cli.output.zone_picture import draw, legend, planned_rows
 from controller.core.model.phrases import until_approved
+from controller.core.model.suggestions import shell_command
 from controller.formats.views import plan_rows
 from controller.formats.views.cost import cost_sentences, total_sentences
 from controller.formats.views.phrases import counted
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Approval, Plan
     from controller.formats.views.plan_rows import PlanView, Row, Unplanned
 
+_RECONCILE = shell_command("reconcile")
 _PAINTS = {
     Symbol.CREATE: Paint.ADDED,
     Symbol.DELETE: Paint.REMOVED,
@@ -49,7 +51,7 @@ def plan_text(
     screen: Screen,
     *,
     unplanned: Sequence[Unplanned] = (),
-    command: str = "evenkeel reconcile PATH",
+    command: str = _RECONCILE,
     verbose: bool = False,
 ) -> str:
     """Return the whole plan as text.

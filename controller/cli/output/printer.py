@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -13,11 +13,13 @@ import click
 
 from controller.cli.output.screen import Screen, screen_of
 from controller.cli.output.standard_output import write
+from controller.cli.output.suggested_command import current_invocation
 from controller.formats.redact import redact, redact_text
 from controller.formats.text import json_text
 from controller.formats.yaml_text import yaml_text
 
 if TYPE_CHECKING:
+    from controller.core.model.suggestions import Invocation
     from providers.base import Document, Json
 
 __all__ = ["Printer", "write"]
@@ -34,16 +36,17 @@ class Printer:
     verbose: int = 0
     log_format: str = "console"
     color: str = "auto"
+    invocation: Invocation = field(default_factory=current_invocation, compare=False)
 
     @cached_property
     def out(self) -> Screen:
         """The capabilities of stdout."""
-        return screen_of(sys.stdout, self.color, os.environ)
+        return replace(screen_of(sys.stdout, self.color, os.environ), invocation=self.invocation)
 
     @cached_property
     def err(self) -> Screen:
         """The capabilities of stderr."""
-        return screen_of(sys.stderr, self.color, os.environ)
+        return replace(screen_of(sys.stderr, self.color, os.environ), invocation=self.invocation)
 
     def data(self, text: str) -> None:
         """Write data to stdout, with exactly one line end."""

@@ -15,6 +15,7 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import some, time_of_day
 from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.suggestions import suggest
 from controller.core.rollout import advance
 from controller.core.rollout.progress import Pause
 from controller.core.rollout.rollout_notes import image_notes, way_out
@@ -178,15 +179,15 @@ def _last_lines(found: RolloutStatus) -> Iterator[str]:
         why = "update.type is OnDelete" if fleet.update.is_given else "the spec has no update"
         yield f"no rollouts, because {why}: edits of the template reach only new VMs"
     if any(one.idle and one.outdated for one in plan.rollouts):
-        yield f"outdated VMs are only reported; to replace them: `evenkeel rollout restart {fleet.title}`"
+        yield f"outdated VMs are only reported; to replace them: {suggest('rollout restart', fleet.title)}"
     if plan.rollouts and any(
         one.pause is Pause.ASKED for one in advance.advance(found.context).values()
     ):
-        yield f"paused by a person; to continue: `evenkeel rollout resume {fleet.title}`"
+        yield f"paused by a person; to continue: {suggest('rollout resume', fleet.title)}"
     if any(one.state == "Waiting" and (one.outdated or one.proving) for one in plan.rollouts):
-        yield f"to start it without waiting for other fleets: `evenkeel rollout promote {fleet.title}`"
+        yield f"to start it without waiting for other fleets: {suggest('rollout promote', fleet.title)}"
     if failed := next((one for one in plan.rollouts if one.is_rolled_back), None):
-        yield f"The fleet does not match its spec. {way_out(failed).capitalize()}, or try it again with `evenkeel rollout restart {fleet.title}`."
+        yield f"The fleet does not match its spec. {way_out(failed).capitalize()}, or try it again with {suggest('rollout restart', fleet.title)}."
     if found.stalled and not found.stalled.startswith("RolledBack"):
         yield f"Stalled by {found.stalled}"
     elif not found.status.mismatches:

@@ -8,11 +8,12 @@ from __future__ import annotations
 import re
 import shutil
 import textwrap
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from controller.core.model.suggestions import Invocation
 from controller.formats.redact import redact_text
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ class Screen:
     """How to write to one stream.
 
     ``width`` is for text, which is hard to read in long lines, ``table_width`` for tables. ``live``: it is a terminal
-    whose lines can be redrawn.
+    whose lines can be redrawn. ``invocation`` completes the commands that a text suggests.
     """
 
     colour: bool = False
@@ -59,6 +60,7 @@ class Screen:
     width: int = PIPE_WIDTH
     table_width: int = PIPE_WIDTH
     live: bool = False
+    invocation: Invocation = field(default_factory=Invocation, compare=False)
 
     def with_columns(self, columns: int) -> Screen:
         """Return the same screen for a stream with this number of columns."""
@@ -76,9 +78,10 @@ class Screen:
     def wrap(self, text: str, indent: str = "", *, first: str | None = None) -> str:
         """Wrap a text to the width of the stream without breaking words or commands.
 
-        Secrets are masked first, while they are whole.
+        Commands get their options. Secrets are masked first, while they are whole.
         """
-        wrapped = _wrapped_short if len(text) <= _LONGEST else _wrapped
+        text = self.invocation.complete(text)
+        wrapped = _wrapped_short if len(text) <= _LONGEST else wrap_text
         return wrapped(text, self.width, indent if first is None else first, indent)
 
     def flow(self, parts: Sequence[str], indent: str, *, first: str, gap: str = "   ") -> str:
@@ -94,7 +97,8 @@ class Screen:
         return "\n".join(lines)
 
 
-def _wrapped(text: str, width: int, first: str, indent: str) -> str:
+def wrap_text(text: str, width: int, first: str, indent: str) -> str:
+    """Wrap a text without breaking words or commands, and mask secrets. Lines begin with ``first``, then ``indent``."""
     # Text that is legible contains no such blank, and lines are not broken at it.
     whole = _TO_COPY.sub(
         lambda found: found[0].replace(" ", "\N{NO-BREAK SPACE}"), legible(redact_text(text))
@@ -113,7 +117,7 @@ def _wrapped(text: str, width: int, first: str, indent: str) -> str:
     return wrapped.replace("\N{NO-BREAK SPACE}", " ")
 
 
-_wrapped_short = lru_cache(maxsize=2048)(_wrapped)
+_wrapped_short = lru_cache(maxsize=2048)(wrap_text)
 """The plans of many fleets give the same reasons."""
 
 _FORCE = ("FORCE_COLOR", "CLICOLOR_FORCE")

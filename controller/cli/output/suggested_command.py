@@ -1,42 +1,52 @@
-"""Commands that users can copy from messages: they find the same fleets as the command that prints them."""
+"""How the user has called the running command, so that suggested commands find the same fleets."""
 
 from __future__ import annotations
 
 import os
-import shlex
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 from click.core import ParameterSource
 
+from controller.core.model.suggestions import Invocation
+
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Sequence
+
+SPEC_ARGUMENTS = "path_arguments"
+"""The parameter of a command that takes the paths of ``--specs`` as arguments, too."""
+
+HIDDEN_VALUES = "evenkeel.hidden_values"
+"""The key in ``Context.meta`` for the values of options that are not passed to the command."""
 
 PROVIDER_OPTIONS = ("paths", "provider", "state", "scenario", "arm_url", "arm_ca")
 """Parameters that have no effect with a daemon. On the command line they override ``EVENKEEL_SERVER``."""
 
 _ONLY_SIMULATED, _ONLY_AZURE = frozenset({"state", "scenario"}), frozenset({"arm_url", "arm_ca"})
-_OF_CHANGES = ("lease", "lease_seconds", "state_dir", "audit", "allowed_groups")
+_OF_CHANGES = ("lease", "lease_seconds", "state_dir", "audit", "allowed_groups", "prices")
+_OF_DAEMON = ("server", "token_file")
 
 
 def suggested_command(name: str, *arguments: str, options: Sequence[str] = ()) -> str:
-    """Return a command that works in the user's shell, with the options that lead to the same fleets.
-
-    These are the ones given to the running command, also by environment variables: they may be set for one command only.
-    An argument that begins with a hyphen must be a path. ``options`` are those that the user should add.
-    """
+    """Return a whole command for a line of its own. An argument that begins with a hyphen must be a path."""
     words = [f"./{one}" if one.startswith("-") and one != "-" else one for one in arguments]
+    return current_invocation().command(name, *words, options=options)
+
+
+def current_invocation() -> Invocation:
+    """Return the options of the running command, also those from variables: they may be set for one command only."""
     context = click.get_current_context(silent=True)
     if context is None:
-        return shell_command(name, *words, *options)
-    file = context.find_root().params.get("config_file")
-    config = _words("--config", file) if file else ()
-    return shell_command(*config, name, *words, *_options(context, name), *options)
-
-
-def shell_command(*words: str) -> str:
-    """Return a command with the program's name, quoted for a shell."""
-    return " ".join(["evenkeel", *map(_quoted, words)])
+        return Invocation()
+    program = context.find_root()
+    accepted, config = partial(accepted_options, program), program.params.get("config_file") or ""
+    if daemon_in_use(context):
+        return Invocation(accepted, config, server=_given(context, _OF_DAEMON))
+    provider = context.params.get("provider") or os.environ.get("EVENKEEL_PROVIDER")
+    without = _ONLY_SIMULATED if provider == "azure" else _ONLY_AZURE
+    relevant = (one for one in (*PROVIDER_OPTIONS, *_OF_CHANGES) if one not in without)
+    return Invocation(accepted, config, _given(context, relevant))
 
 
 def daemon_in_use(context: click.Context) -> bool:
@@ -45,48 +55,36 @@ def daemon_in_use(context: click.Context) -> bool:
     return bool(context.params.get("server")) and ParameterSource.COMMANDLINE not in sources
 
 
-def _options(context: click.Context, name: str) -> Iterator[str]:
-    program = context.find_root()
-    group = program.command
-    command = group.get_command(program, name) if isinstance(group, click.Group) else None
-    options = [one for one in command.params if isinstance(one, click.Option)] if command else []
-    known = {one.name: max(one.opts, key=len) for one in options}
-    for parameter in _relevant(context):
-        if parameter in known and _is_given(context, name, parameter):
-            yield from _words(known[parameter], context.params.get(parameter))
+def accepted_options(program: click.Context, words: Sequence[str]) -> set[str]:
+    """Return the options that can be added to the command with these words."""
+    command, rest = program.command, list(words)
+    while isinstance(command, click.Group):
+        found = command.get_command(program, rest.pop(0)) if rest else None
+        if found is None:
+            return set()
+        command = found
+    options = {name for one in command.params for name in one.opts}
+    has_paths = SPEC_ARGUMENTS in options and rest and not rest[0].startswith("--")
+    return options - {"--specs"} if has_paths else options
 
 
-def _is_given(context: click.Context, name: str, parameter: str) -> bool:
-    """Whether the command ``name`` would otherwise have another value of this parameter."""
+def _given(context: click.Context, parameters: Iterable[str]) -> dict[str, list[str]]:
+    options = {one.name: one for one in context.command.params if isinstance(one, click.Option)}
+    found = {}
+    for name in parameters:
+        value = context.params.get(name, context.meta.get(HIDDEN_VALUES, {}).get(name))
+        if name in options and value is not None and _is_own(context, name):
+            values = value if isinstance(value, (tuple, list)) else (value,)
+            found[max(options[name].opts, key=len)] = [str(one) for one in values]
+    return found
+
+
+def _is_own(context: click.Context, parameter: str) -> bool:
+    """Whether other commands may have another value of a parameter. The config file can have one for each command."""
     source = context.get_parameter_source(parameter)
     if source is not ParameterSource.DEFAULT_MAP:
         return source not in {None, ParameterSource.DEFAULT}
-    of_both = (context.find_root().default_map or {}).get(name, {}), context.default_map or {}
-    return len({repr(one.get(parameter)) for one in of_both}) > 1
-
-
-def _relevant(context: click.Context) -> tuple[str, ...]:
-    if daemon_in_use(context):
-        return ("server",)
-    provider = context.params.get("provider") or os.environ.get("EVENKEEL_PROVIDER")
-    without = _ONLY_SIMULATED if provider == "azure" else _ONLY_AZURE
-    return tuple(one for one in (*PROVIDER_OPTIONS, *_OF_CHANGES) if one not in without)
-
-
-def _words(option: str, value: Any) -> Iterator[str]:
-    for one in value if isinstance(value, (tuple, list)) else (value,):
-        text = str(one)
-        yield from [f"{option}={text}"] if text.startswith("-") else [option, text]
-
-
-def _quoted(word: str) -> str:
-    """Quote a word for a shell. Bytes that are not UTF-8 and control characters are escaped, as bash and zsh read them."""
-    if word.isprintable():
-        return shlex.quote(word)
-    escaped = (
-        one
-        if one.isprintable() and one not in "'\\"
-        else "".join(f"\\x{byte:02x}" for byte in os.fsencode(one))
-        for one in word
-    )
-    return f"$'{''.join(escaped)}'"
+    tables = (context.find_root().default_map or {}).values()
+    others = [one for one in tables if one is not context.default_map and parameter in one]
+    value = (context.default_map or {})[parameter]
+    return not others or any(one[parameter] != value for one in others)

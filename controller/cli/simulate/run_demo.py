@@ -20,6 +20,7 @@ from controller.cli.output.rollout_text import status_lines
 from controller.cli.output.screen import Paint
 from controller.cli.output.zone_picture import current_rows, draw, legend, planned_rows
 from controller.cli.simulate.rollout_record import RolloutRecord
+from controller.core.model.suggestions import shell_command
 from controller.engine.converge import EndReason, converge
 from controller.engine.reconciler import reconcile_once
 from controller.engine.setup.services import simulation_services
@@ -87,7 +88,7 @@ class Demo:
             f"Three specs describe three fleets of VMs: {names}. None of them exists yet. "
             "The Azure region is simulated in memory; everything else is the real controller."
         )
-        self._command("evenkeel reconcile specs/ --dry-run")
+        self._command("reconcile specs/ --dry-run")
         views = self._views(reports)
         self._lines([plan_text(views[:1], self._screen)])
         self._say("The other two fleets, without details:")
@@ -101,7 +102,7 @@ class Demo:
             )
 
     async def _converge(self, fleets: Sequence[Fleet], path: str) -> bool:
-        self._command(f"evenkeel reconcile {path} --until-converged")
+        self._command(f"reconcile {path} --until-converged")
         named = {fleet.name: fleet for fleet in fleets}
         progress = LineProgress(named, self._screen, self._printer.data, self._region.clock.now)
         ended = await converge(
@@ -131,7 +132,7 @@ class Demo:
             f"{locked} would be deleted first, but it has an Azure lock. Evenkeel never removes locks: "
             "it deletes another VM, and the zones stay balanced."
         )
-        self._command(f"evenkeel reconcile specs/{SPECS[0]} --dry-run")
+        self._command(f"reconcile specs/{SPECS[0]} --dry-run")
         self._lines([plan_text(self._views(await self._observe())[:1], self._screen)])
 
     def _show_result(self, reports: Sequence[PassReport]) -> None:
@@ -148,7 +149,7 @@ class Demo:
             self._lines([self._screen.wrap(text, "    "), ""])
         self._lines(["   ".join(legend(drawn, self._screen)), ""])
         self._say("Another plan has no changes:")
-        self._command("evenkeel reconcile specs/ --dry-run")
+        self._command("reconcile specs/ --dry-run")
         self._lines([*summary_lines(self._views(reports), self._screen)])
 
     async def _roll_out(self) -> bool:
@@ -172,7 +173,7 @@ class Demo:
             services=self._services,
         )
         self._lines([*record.timeline_lines(self._screen), *record.summary_lines(self._screen), ""])
-        self._command(f"evenkeel rollout status {fleet.name}")
+        self._command(f"rollout status {fleet.name}")
         self._lines([*status_lines(status_of(after, ended.reports[0]), self._screen)])
         return ended.end is EndReason.CONVERGED
 
@@ -192,7 +193,7 @@ class Demo:
         self._lines([self._screen.wrap(text), ""])
 
     def _command(self, text: str) -> None:
-        self._lines([self._screen.paint(f"$ {text}", Paint.STRONG)])
+        self._lines([self._screen.paint(f"$ {shell_command(*text.split())}", Paint.STRONG)])
 
     def _lines(self, lines: Sequence[str]) -> None:
         for line in lines:

@@ -11,6 +11,7 @@ from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.model.availability import Answer, AvailabilitySource, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.suggestions import suggest
 from controller.core.protection import disruption_blockers
 from controller.core.rollout.failures import grace_period, progress_deadline
 from controller.spec.values import Action
@@ -93,7 +94,7 @@ def failed_patches(
         return None
     words = (
         f"the installation of patches on {member.name} has failed ({result.summary}); "
-        f"to try again, change the id of the operation, or run `evenkeel replace {context.fleet.title}/{member.name}`"
+        f"to try again, change the id of the operation, or run {suggest('replace', context.fleet.title, member.name)}"
     )
     return Blocked(Prevented.PATCHES_FAILED, words)
 

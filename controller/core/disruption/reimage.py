@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.suggestions import suggest
 from controller.core.model.tags import created_from
 from controller.core.rollout import versions
 from providers.documents import mapping_in
@@ -36,6 +37,6 @@ def obstacle(context: PlanningContext, member: Member) -> Blocked | None:
         return None
     words = (
         "a new OS disk needs the custom data that the VM was created with, and its template is not known; "
-        f"use `evenkeel replace {context.fleet.title}/{member.name}`"
+        f"use {suggest('replace', context.fleet.title, member.name)}"
     )
     return Blocked(Prevented.TEMPLATE_UNKNOWN, words, member.name)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.suggestions import suggest
 from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -41,13 +42,12 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
     for member, record in begun(context, Reason.ASKED):
         why = _WHY.get(record.action, f"{record.action} was requested")
         candidate = Candidate(member, Reason.ASKED, why, record.action)
-        target = f"{context.fleet.title}/{member.name}"
         if (
             record.action is Action.DRAIN
             and record.drained_at
             and not (record.waits or record.is_provisional)
         ):
-            words = f"it stays drained until `evenkeel drain {target} --cancel`"
+            words = f"it stays drained until {suggest('drain --cancel', context.fleet.title, member.name)}"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
         elif record.acted_at is None and member.instance.power_state in _NOT_IN.get(
             record.action, ()
@@ -58,7 +58,7 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
         elif not _is_carried_out(context, member, record):
             yield candidate
         elif record.is_by_person and member.instance.power_state is not PowerState.RUNNING:
-            words = f"it stays off until `evenkeel start {target}`"
+            words = f"it stays off until {suggest('start', context.fleet.title, member.name)}"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
 
 

@@ -188,7 +188,7 @@ NEEDS = (
         *_of("Network", "networkInterfaces/read"),
     ), usage.old_groups),
     # The checks that need these say so themselves.
-    Need("`evenkeel doctor`", SUBSCRIPTION, ("subscription-role.json",), (
+    Need("the command `doctor`", SUBSCRIPTION, ("subscription-role.json",), (
         *_of("Authorization", "permissions/read"),
         *_of("Resources", "subscriptions/providers/read", "subscriptions/resourceGroups/read"),
     ), lambda _: ()),

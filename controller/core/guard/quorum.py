@@ -68,7 +68,7 @@ def unconfirmed(plan: Plan, memory: Memory, now: datetime) -> tuple[str, ...]:
         return ()
     words = (
         f"a voter would be changed, but hook {calls[0].hook} has not confirmed the others in this pass; "
-        "run `evenkeel reconcile` without a saved plan"
+        "repeat the command without --apply"
     )
     return (words,)
 

@@ -185,7 +185,7 @@ def _obstacles(
 ) -> Iterator[Blocked]:
     name, source = f"the old set {migration.name}", migration.source
     if old.is_flexible:
-        words = f"{name} has Flexible orchestration; take over its VMs with `evenkeel import`"
+        words = f"{name} has Flexible orchestration; take over its VMs with the command `import`"
         yield Blocked(Prevented.OLD_SET, words)
     wanted = f"{fleet.ref.resource_group}/{fleet.ref.name}"
     if _tag(old.tags, MIGRATE_TO).strip().lower() != wanted.lower():

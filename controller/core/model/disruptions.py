@@ -92,6 +92,7 @@ class PoolRollout:
         target: Identifies those of the spec.
         changes: What the edit changes, such as ``image.version 1.2 -> 1.3``; empty if the earlier template is unknown.
         image_version: The version that new VMs get in place of ``latest``.
+        fleet: The label of the pool's fleet.
     """
 
     pool: str
@@ -113,6 +114,7 @@ class PoolRollout:
     target: str = ""
     changes: tuple[str, ...] = ()
     image_version: str = ""
+    fleet: str = ""
 
     @property
     def is_rolled_back(self) -> bool:

@@ -50,7 +50,7 @@ def block(fleet: Fleet, observed: Observed, now: datetime) -> Blocked | None:
         return Blocked(Prevented.OTHER_CONTROLLER, words, until=record.since + DELIVERY_TIME)
     if record.is_command:
         words = (
-            f"`evenkeel reconcile` on {record.host} has been applying another spec since {_time(record.since)}. Approve "
+            f"the command `reconcile` on {record.host} has been applying another spec since {_time(record.since)}. Approve "
             f"the takeover with `evenkeel/approve: {_token(fleet, record)}`, or wait for that command"
         )
         return Blocked(Prevented.OTHER_CONTROLLER, words, until=record.until)

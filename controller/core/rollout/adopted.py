@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from controller.core.lifecycle import drift
 from controller.core.model.phrases import some
 from controller.core.model.serials import serial_of
+from controller.core.model.suggestions import suggest
 from controller.core.rollout import versions
 from controller.core.rollout.progress import State
 from controller.spec.values import without_spelling
@@ -113,5 +114,5 @@ def notes(context: PlanningContext, replaced: set[str]) -> Iterator[str]:
     if adopted and context.fleet.replaces_adopted and not context.fleet.identity:
         yield (
             f"a new VM gets only what the template has: not the name, the static or public addresses or the disks of "
-            f"{some(adopted)}. To keep an adopted VM, use `evenkeel hold`"
+            f"{some(adopted)}. To keep an adopted VM, use {suggest('hold', context.fleet.title, adopted[0])}"
         )

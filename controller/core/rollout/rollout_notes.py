@@ -12,6 +12,7 @@ from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.phrases import counted, time_of_day
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
+from controller.core.model.suggestions import suggest
 from controller.core.protection import suspension
 from controller.core.rollout import (
     adopted,
@@ -97,7 +98,7 @@ def way_out(one: PoolRollout) -> str:
 
 def after_rollback(one: PoolRollout) -> str:
     """Say what a person can do when a rollback is complete."""
-    return f"{way_out(one)}, or try again with `evenkeel rollout restart`"
+    return f"{way_out(one)}, or try again with {suggest('rollout restart', one.fleet)}"
 
 
 def describe_all(plan: Plan) -> str:
@@ -116,7 +117,7 @@ def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator
                 why = "and the scale set has lost the tags that recorded its rollout"
             yield (
                 f"{counted(one.outdated, 'VM')}{where} {verb} older than the last edit, {why}; "
-                f"to replace {'it' if one.outdated == 1 else 'them'}: `evenkeel rollout restart {context.fleet.title}`"
+                f"to replace {'it' if one.outdated == 1 else 'them'}: {suggest('rollout restart', one.fleet)}"
             )
         elif words := describe(one):
             yield words
@@ -225,6 +226,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
     shown = WAITING if progress.waits and not is_empty else word(state)
     cause = "Failed" if is_rollback and not progress.is_undone else ""
     return PoolRollout(
+        fleet=context.fleet.title,
         pool=pool.name,
         state="Paused" if progress.pause and not is_rollback else shown,
         step=min(progress.step + 1, count),

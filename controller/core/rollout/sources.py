@@ -16,6 +16,7 @@ from controller.core.disruption import windows
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.suggestions import suggest
 from controller.core.protection import suspension
 from controller.core.rollout import advance, failures, members, steps, versions, wave_turn
 from controller.core.rollout.progress import State
@@ -81,7 +82,7 @@ def missing_template(context: PlanningContext, pool: Pool) -> Blocked | None:
     other = (
         "has failed or was undone; undo the edit in the spec"
         if progress.has_failed
-        else "waits for other fleets; undo the edit, or run `evenkeel rollout promote`"
+        else f"waits for other fleets; undo the edit, or run {suggest('rollout promote', context.fleet.title)}"
     )
     words = f"the earlier template {lack}, and that of the spec {other}"
     return Blocked(Prevented.TEMPLATE_UNKNOWN, words)

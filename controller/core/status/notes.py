@@ -15,6 +15,7 @@ from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.phrases import counted, some
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Create, Tag
+from controller.core.model.suggestions import suggest
 from controller.core.model.topology import ZONE
 from controller.core.placement import network_preflight, spot_mix
 from controller.core.protection import creation_stop, limits, suspension
@@ -266,8 +267,8 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "are unhealthy; their repair is postponed",
     ),
     Phase.UNHEALTHY: (
-        "is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
-        "are unhealthy; Evenkeel does not replace them automatically; use evenkeel replace",
+        "is unhealthy; Evenkeel does not replace it automatically",
+        "are unhealthy; Evenkeel does not replace them automatically",
     ),
 }
 """States in which Evenkeel leaves a VM alone, with the note for one VM and for several."""
@@ -287,7 +288,9 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     for state, (for_one, for_several) in _NOT_REPAIRED.items():
         names = by_state.get(state)
         if names:
-            yield f"{some(names)} {for_one if len(names) == 1 else for_several}"
+            note = f"{some(names)} {for_one if len(names) == 1 else for_several}"
+            what = suggest("explain", context.fleet.title, names[0] if len(names) == 1 else "")
+            yield f"{note}; {what} says what to do" if state == Phase.UNHEALTHY else note
 
 
 @once_per_context

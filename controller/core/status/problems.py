@@ -106,7 +106,7 @@ def _cause(
         return judged.cause
     is_deallocated = instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
     if on_request:
-        return f"a person ran `evenkeel {'deallocate' if is_deallocated else 'stop'}`"
+        return f"a person ran the command `{'deallocate' if is_deallocated else 'stop'}`"
     if is_deallocated:
         return "it was deallocated; Azure's activity log says by whom"
     return "it has shut down or was powered off; Azure still charges for it"

@@ -16,6 +16,7 @@ from controller.core.model.availability import (
 )
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.suggestions import suggest
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.status.spec_match import will_change
 from providers.base import PowerState
@@ -50,7 +51,7 @@ def remedy_of(
     if fleet.absent:
         return Remedy("the spec has `state: Absent`")
     if on_request:
-        return Remedy(f"it stays off until `evenkeel start {fleet.title}/{member.name}`")
+        return Remedy(f"it stays off until {suggest('start', fleet.title, member.name)}")
     if member.name in plan.victims and not _is_held(plan, member.name):
         return Remedy("Evenkeel deletes it")
     if phase in FAILED_OR_EVICTED:
@@ -133,20 +134,19 @@ def _later(plan: Plan, member: Member, phase: Phase, now: datetime) -> Remedy | 
 
 
 def _by_hand(fleet: Fleet, member: Member, phase: Phase) -> str:
-    target = f"{fleet.title}/{member.name}"
-    option = " --delete-data-disks" if data_disks_deleted_with(member.instance) else ""
-    loss = ", which deletes its data disks" if option else ""
-    replace = f"replace it with `evenkeel replace {target}{option}`{loss}"
+    has_disks = bool(data_disks_deleted_with(member.instance))
+    command = suggest("replace", fleet.title, member.name, more=["--delete-data-disks"] * has_disks)
+    replace = f"replace it with {command}{', which deletes its data disks' * has_disks}"
     can_repair = fleet.repair is None and not member.is_exempt(fleet)
     automatic = ". With `spec.repair`, Evenkeel repairs such VMs" if can_repair else ""
     if phase is Phase.RUNNING:
         return f"check the VM and what reports on it: Evenkeel repairs no VM whose availability is unknown. If the VM is broken, {replace}"
     if phase is Phase.UNHEALTHY:
-        return f"restart it with `evenkeel restart {target}`, or {replace}{automatic}"
+        return f"restart it with {suggest('restart', fleet.title, member.name)}, or {replace}{automatic}"
     failed = [found for found in extensions.failed(member.instance) if not found.is_foreign]
     if phase is Phase.DEGRADED and failed:
         return f"repair extension {failed[0].name} on the VM, or {replace}"
     if phase is Phase.DEGRADED:
-        return f"restart it with `evenkeel restart {target}`, or {replace}"
+        return f"restart it with {suggest('restart', fleet.title, member.name)}, or {replace}"
     is_repairable = phase is Phase.FAILED or member.instance.power_state is PowerState.STOPPED
-    return f"start it with `evenkeel start {target}`, or {replace}{automatic * is_repairable}"
+    return f"start it with {suggest('start', fleet.title, member.name)}, or {replace}{automatic * is_repairable}"

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.audit.mentions import parts_of
 from controller.core.audit.records import ACCEPTED, OBSERVATION, SPEC_EDITS, Entry, Excerpt, time_in
+from controller.core.model.suggestions import suggest
 from controller.engine.audit.hash_chain import read_record
 from controller.engine.audit.trail_files import MAX_FILE_BYTES, MAX_RECORD_BYTES
 
@@ -201,7 +202,7 @@ def _late_result(file: _File, intent: int) -> Mapping[str, Any]:
 
 def _gaps(file: _File, found: _Matches, newer: _File | None) -> Iterator[str]:
     if found.damaged:
-        yield f"{file.path} has modified or damaged records about this VM; run `evenkeel audit verify`"
+        yield f"{file.path} has modified or damaged records about this VM; run {suggest('audit verify')}"
     if newer is not None and found.last + 1 < newer.first:
         yield f"records {found.last + 1} to {newer.first - 1} are missing"
 

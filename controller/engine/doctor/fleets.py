@@ -8,6 +8,7 @@ from controller.core.doctor import capacity
 from controller.core.doctor.checks import Topic
 from controller.core.early_warnings.images import image_name
 from controller.core.model.phrases import counted
+from controller.core.model.suggestions import suggest, with_names
 from controller.core.placement import network_preflight
 from controller.core.placement.offerings import QuotaBudget
 from controller.engine.doctor.remedies import remedy_of
@@ -73,11 +74,12 @@ class Fleets:
 def _of_pass(report: PassReport) -> Check:
     topic, plan = Topic("plan", report.fleet), report.plan
     if report.error_messages or plan is None:
-        remedy = "`evenkeel reconcile --dry-run` shows the details"
+        remedy = f"{suggest('plan')} shows the details"
         remedy = remedy_of(report.error, remedy) if report.error else remedy
         return topic.failed("; ".join(report.error_messages), remedy)
     if problems := plan.companions.problems:
         return topic.failed("; ".join(problems), "correct the rule or vault, or its id in the spec")
     if other := next((one for one in plan.obstacles if one.reason not in capacity.REPORTED), None):
-        return topic.warning(f"{other.reason}: {other.detail}", PREVENTED[other.reason])
+        remedy = with_names(PREVENTED[other.reason], report.fleet, other.instance)
+        return topic.warning(f"{other.reason}: {other.detail}", remedy)
     return topic.ok(f"the fleet can be read and planned; it has {counted(plan.observed, 'VM')}")

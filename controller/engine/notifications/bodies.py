@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
+from controller.core.model.suggestions import SUGGESTION, Invocation, suggest
 from controller.core.status.alerts import Kind
 from controller.core.status.notifications import State
 from controller.engine.notifications.receiver import Format
@@ -54,6 +55,7 @@ class Sender:
 
     simulated: bool = False
     token: str = ""
+    invocation: Invocation = field(default_factory=Invocation)
 
 
 def batches(form: Format, due: Sequence[Notification]) -> list[Sequence[Notification]]:
@@ -69,9 +71,10 @@ def body_of(form: Format, batch: Sequence[Notification], sender: Sender) -> Docu
     if form is Format.JSON:
         listed: list[Json] = [_entry(one, sender) for one in batch]
         return {"formatVersion": "1.0", "simulated": sender.simulated, "notifications": listed}
-    parts = [(_title(one, sender), _message(one)) for one in batch[:_LISTED]]
+    parts = [(_title(one, sender), _message(one, sender)) for one in batch[:_LISTED]]
     if len(batch) > _LISTED:
-        parts.append((f"{len(batch) - _LISTED} more; `evenkeel get fleets` lists all fleets", ""))
+        listing = sender.invocation.complete(suggest("get fleets"))
+        parts.append((f"{len(batch) - _LISTED} more; {listing} lists all fleets", ""))
     return _slack(parts) if form is Format.SLACK else _teams(parts)
 
 
@@ -84,12 +87,17 @@ def _title(one: Notification, sender: Sender) -> str:
     return f"{'[simulated] ' if sender.simulated else ''}{prefix}{subject} {record.fleet} {words}"
 
 
-def _message(one: Notification) -> str:
-    text = without_controls(redact_text(one.message))
+def _message(one: Notification, sender: Sender) -> str:
+    text = without_controls(redact_text(sender.invocation.complete(one.message)))
     if len(text) <= MAX_MESSAGE:
         return text
     # What to do, and the token of an approval, are at the end.
-    return f"{text[: MAX_MESSAGE // 2]} ... {text[-(MAX_MESSAGE // 2 - 5) :]}"
+    end, start = MAX_MESSAGE // 2, len(text) - MAX_MESSAGE // 2 + 5
+    # A part of a command could do something else than the whole.
+    for found in SUGGESTION.finditer(text):
+        end = found.start() if found.start() < end < found.end() else end
+        start = found.end() if found.start() < start < found.end() else start
+    return f"{text[:end]} ... {text[start:]}"
 
 
 def _id(one: Notification, sender: Sender) -> str:
@@ -107,7 +115,7 @@ def _entry(one: Notification, sender: Sender) -> Document:
         "fleet": record.fleet,
         "scaleSetId": record.key,
         "title": _title(one, sender),
-        "message": _message(one),
+        "message": _message(one, sender),
         "firstSentAt": whole_seconds(record.first_at),
     }
 
@@ -118,7 +126,7 @@ def _pager_duty(one: Notification, sender: Sender) -> Document:
     if one.state is State.RESOLVED:
         return {**event, "event_action": "resolve"}
     payload: Document = {
-        "summary": f"{_title(one, sender)}: {_message(one)}",
+        "summary": f"{_title(one, sender)}: {_message(one, sender)}",
         "source": one.record.key,
         "severity": _WORDINGS[one.record.kind].severity,
         "component": one.record.fleet,

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookResult
+from controller.core.model.suggestions import Invocation
 from controller.engine.hooks.hook_request import NotSentError, post, read_token
 from controller.engine.notifications.bodies import Sender, body_of
 from controller.engine.notifications.receiver import Format
@@ -25,9 +26,10 @@ async def deliver(
     *,
     environment: Mapping[str, str],
     simulated: bool,
+    invocation: Invocation | None = None,
 ) -> str:
     """Send a batch. Return why the receiver has not accepted it; empty if it has."""
-    access, sender = receiver.access, Sender(simulated)
+    access, sender = receiver.access, Sender(simulated, invocation=invocation or Invocation())
     if receiver.url_env:
         access = replace(access, url=environment.get(receiver.url_env, "").strip())
     try:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
+from controller.core.model.suggestions import FLEET, VM, suggest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -49,9 +50,9 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.BUDGET: "wait, or raise `maxSurge` or `maxUnavailable`",
     Prevented.PER_HOUR: "wait, or raise `update.perHour`",
     Prevented.WINDOW: "wait for the next window, or change `update.windows`",
-    Prevented.WAVE: "wait, repair the fleets of the earlier wave, or start it with `evenkeel rollout promote`",
-    Prevented.FLEETS_ROLLING: "wait, raise `maxFleetsRolling`, or start it with `evenkeel rollout promote`",
-    Prevented.PAUSED: "continue with `evenkeel rollout resume`, or edit the template",
+    Prevented.WAVE: f"wait, repair the fleets of the earlier wave, or start it with {suggest('rollout promote', FLEET)}",
+    Prevented.FLEETS_ROLLING: f"wait, raise `maxFleetsRolling`, or start it with {suggest('rollout promote', FLEET)}",
+    Prevented.PAUSED: f"continue with {suggest('rollout resume', FLEET)}, or edit the template",
     Prevented.ROLLOUT_STEP: "wait for the bake time and the gate",
     Prevented.PATCHES_FAILED: "find the cause in Azure Update Manager; then change the id of the operation, or replace the VM",
     Prevented.NOT_SERVING: "repair or replace the VM that does not serve, or correct the probe",
@@ -59,17 +60,17 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.TEMPLATE_UNKNOWN: "make the stored templates readable, or edit the template; in place of a reimage, replace the VM",
     Prevented.ZONE_SUSPECT: "check for an outage of the zone",
     Prevented.OTHER_ZONE: "wait; one zone or fault domain is changed at a time",
-    Prevented.GRACE_PERIOD: "wait, or replace the VM with `evenkeel replace`",
+    Prevented.GRACE_PERIOD: f"wait, or replace the VM with {suggest('replace', FLEET, VM)}",
     Prevented.COOLDOWN: "wait",
-    Prevented.SWITCHED_OFF: "use `evenkeel start`, or `evenkeel drain --cancel`",
+    Prevented.SWITCHED_OFF: f"use {suggest('start', FLEET, VM)}, or {suggest('drain --cancel', FLEET, VM)}",
     Prevented.DRAINING: "wait for the hooks and the drain timeout",
     Prevented.DRAIN_STUCK: "let the VM's work end, repair or define the hook, or allow the identity to change the backend pool",
     Prevented.IN_PROGRESS: "wait until the VM serves again",
     Prevented.REFUSED: "remove the cause that Azure names, such as a missing right or a lock",
-    Prevented.REPAIR_FAILED: "repair the VM yourself, or replace it with `evenkeel replace`",
+    Prevented.REPAIR_FAILED: f"repair the VM yourself, or replace it with {suggest('replace', FLEET, VM)}",
     Prevented.NO_PROGRESS: "find out why the new VMs fail, and edit the spec; or wait",
     Prevented.DEADLOCK: "raise `maxSurge` or `maxUnavailable`, or replace a VM that the message names",
-    Prevented.REPLACEMENT_STUCK: "repair the new VM, or withdraw the request with `evenkeel replace --cancel`",
+    Prevented.REPLACEMENT_STUCK: f"repair the new VM, or withdraw the request with {suggest('replace --cancel', FLEET, VM)}",
     Prevented.NOT_ADMITTED: "wait for the `admit` hook; if it keeps refusing, see its message",
     Prevented.BUSY: "wait until a VM is idle, or name one in `scaleIn.remove`",
     Prevented.IDLE_UNKNOWN: "run the daemon, and make the metric of `idleFirst` report the VM",
@@ -88,7 +89,7 @@ FROZEN: Mapping[FreezeReason, str] = {
     FreezeReason.SOURCE_UNREADABLE: "check the mount, the permissions and git locks, as the message says",
     FreezeReason.REVISION_NOT_DESCENDANT: "commit on top of the accepted revision, or approve the change",
     FreezeReason.CLAIMED_TWICE: "keep the spec in only one of the sources, or give the new fleet another name",
-    FreezeReason.SPEC_BROKEN: "correct the spec; `evenkeel validate` shows the errors",
+    FreezeReason.SPEC_BROKEN: f"correct the spec; {suggest('validate')} shows the errors",
     FreezeReason.SPEC_VANISHED: "restore the spec or the path; to delete the fleet, restore its spec with `state: Absent`",
     FreezeReason.SOURCE_INCOMPLETE: "correct the file that cannot be read",
     FreezeReason.NAME_MOVED: "restore the id, choose another name, or approve the change",

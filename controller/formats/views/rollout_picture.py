@@ -14,6 +14,7 @@ from controller.core.model.availability import Phase
 from controller.core.model.disruptions import Stage
 from controller.core.model.pools import assign_pools
 from controller.core.model.serials import serial_of
+from controller.core.model.suggestions import suggest
 from controller.core.rollout.rollout_notes import after_rollback, describe
 from controller.core.status.spec_match import running_vms
 from controller.formats.views.domains import domains_of
@@ -206,7 +207,7 @@ def _title(one: PoolRollout) -> tuple[str, str]:
 def _waits(one: PoolRollout) -> str:
     """Return what a rollout waits for, without what its title says."""
     if one.state == "Paused" and not one.cause:
-        return "a person must continue it with `evenkeel rollout resume`"
+        return f"a person must continue it with {suggest('rollout resume', one.fleet)}"
     if one.is_rolled_back and not one.outdated:
         return after_rollback(one)
     return one.waits

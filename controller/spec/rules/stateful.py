@@ -54,7 +54,7 @@ def _other_blocks(spec: Spec) -> Iterator[Finding]:
         yield _error((*SPEC, "rebalance"), words, "remove `rebalance`")
     if spec.scale_in.remove:
         words = "with `identity`, a scale-in removes the highest slots"
-        remedy = "remove the list; `evenkeel replace` gives a slot a new VM"
+        remedy = "remove the list; the command `replace` gives a slot a new VM"
         yield _error((*SPEC, "scaleIn", "remove"), words, remedy)
     if (
         spec.update

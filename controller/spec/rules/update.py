@@ -126,7 +126,7 @@ def _ignored_steps(update: Update) -> Iterator[Finding]:
     totals = [step.members for step in update.steps]
     if totals and is_zero(totals[0]):
         message = "the first step replaces one VM even if `members` is 0"
-        remedy = "write 1; to delay a rollout, use `evenkeel rollout pause`"
+        remedy = "write 1; to delay a rollout, use the command `rollout pause`"
         yield _no_effect(("steps", 0, "members"), message, remedy)
     for index, (before, total) in enumerate(pairwise(totals), start=1):
         if type(before) is type(total) and _number(total) <= _number(before):

@@ -238,7 +238,7 @@ def test_unknown_instance(shell: Shell) -> None:
     shell.converged()
     ran = shell.run("explain", "web/web-000099")
     assert ran.code == 1
-    assert "evenkeel get instances web" in ran.err
+    assert "evenkeel get vms web" in ran.err
 
 
 def test_observation_as_table(shell: Shell) -> None:

@@ -56,7 +56,7 @@ def test_markdown_asks_for_approval() -> None:
         example_plans.scale_in_view().plan,
         approval=Approval("0123abcd", "12 of 30 go", given=False),
     )
-    assert "`evenkeel reconcile PATH --approve 0123abcd`" in plan_markdown([PlanView(waiting)])
+    assert "`evenkeel reconcile --approve 0123abcd`" in plan_markdown([PlanView(waiting)])
 
 
 def test_hidden_first_line() -> None:
@@ -79,7 +79,7 @@ def test_long_table_is_shortened() -> None:
     assert len(text.encode()) <= COMMENT_BYTES
     assert text.count("| `+` |") == ROWS_WHEN_SHORT
     assert f"and {1000 - ROWS_WHEN_SHORT} more" in text
-    assert "For the whole plan run `evenkeel reconcile PATH --dry-run`" in text
+    assert "For the whole plan run `evenkeel reconcile --dry-run`" in text
     assert "Plan: 1000 to add" in text
 
 

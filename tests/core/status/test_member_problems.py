@@ -136,7 +136,7 @@ def test_stop_on_request_needs_nobody(tmp_path: Path) -> None:
     shell.run("stop", "web/web-000001")
     shell.run("reconcile", spec, "--until-converged")
     status = shell.run("describe", "web", "-o", "json").document["status"]
-    assert [one["cause"] for one in status["problems"]] == ["a person ran `evenkeel stop`"]
+    assert [one["cause"] for one in status["problems"]] == ["a person ran the command `stop`"]
     assert {one["type"]: one["status"] for one in status["conditions"]}["NeedsAttention"] == "False"
 
 

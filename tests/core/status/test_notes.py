@@ -86,7 +86,7 @@ def test_creation_of_thirty_minutes() -> None:
     [
         (
             {"health": Health.UNHEALTHY},
-            "web-000001 is unhealthy; Evenkeel does not replace it automatically; use evenkeel replace",
+            "web-000001 is unhealthy; Evenkeel does not replace it automatically; `evenkeel explain web/web-000001` says what to do",
         ),
         (
             {"power_state": PowerState.STOPPED},

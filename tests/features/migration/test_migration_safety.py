@@ -110,7 +110,7 @@ def test_flexible_and_missing_sets_are_refused() -> None:
     flexible = {"orchestrationMode": "Flexible", "platformFaultDomainCount": 1}
     fleet.owner.send("PUT", f"{UNIFORM}2", {"location": "westeurope", "properties": flexible})
     fleet.run(2)
-    assert ("`evenkeel import`" in fleet.said, fleet.vms) == (True, {})
+    assert ("the command `import`" in fleet.said, fleet.vms) == (True, {})
 
 
 @dataclass(eq=False)
