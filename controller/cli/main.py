@@ -164,13 +164,13 @@ def main() -> None:
 
 def _show(error: click.ClickException, arguments: Sequence[str]) -> None:
     if isinstance(error, CommandError):
-        shown = CommandError(
+        short = CommandError(
             _shortened(redact_text(error.message), arguments),
             hint=error.hint,
             command=error.command,
         )
-        shown.invocation = error.invocation
-        shown.show()
+        short.invocation = error.invocation
+        short.show()
         return
     # Click repeats the arguments, which may contain a secret or fill pages.
     text = io.StringIO()

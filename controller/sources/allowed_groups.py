@@ -104,7 +104,7 @@ def _diagnostic(fleet: Fleet, groups: Sequence[str]) -> Diagnostic:
 
 def _broken(fleet: Fleet) -> BrokenSpec:
     file, _, line = fleet.source.rpartition(":")
-    return BrokenSpec(fleet.name, fleet.ref.id.lower(), file, int(line))
+    return BrokenSpec(fleet.name, fleet.ref.id.lower(), file, int(line), labels=fleet.labels)
 
 
 if not TYPE_CHECKING:  # a type checker would accept any name

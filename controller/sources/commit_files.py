@@ -12,9 +12,9 @@ from controller.sources.rules import (
     MAX_REFERENCED_BYTES,
     check_link_target,
     first_boot_path,
-    is_json,
     is_other_json,
     is_spec_name,
+    may_lead_to_specs,
     too_large,
 )
 from controller.spec.error_codes import Code
@@ -96,7 +96,7 @@ class CommitFiles:
             if is_spec and entry is not None and entry.kind == REGULAR:
                 check_link_target(real)
         except MissingFileError as error:
-            if is_spec and not is_json(path):
+            if may_lead_to_specs(path):
                 self._report(shown, str(error), "use a regular file instead")
             return
         except FileRefusedError as error:

@@ -18,9 +18,9 @@ from controller.sources.rules import (
     MAX_REFERENCED_BYTES,
     check_link_target,
     first_boot_path,
-    is_json,
     is_other_json,
     is_spec_name,
+    may_lead_to_specs,
     too_large,
 )
 from controller.spec.error_codes import Code
@@ -42,7 +42,7 @@ class TreeRemovedError(Exception):
 
 
 class MissingFileError(FileRefusedError):
-    """The file does not exist. For a link without a target, this is an error only if it is named like a spec."""
+    """The file does not exist."""
 
 
 class DirectoryTree:
@@ -105,7 +105,7 @@ class DirectoryTree:
             elif is_spec:
                 self._report(shown, "is neither a directory nor a regular file")
         except MissingFileError as absent:
-            if is_spec and not is_json(path):
+            if may_lead_to_specs(path):
                 self._report(shown, str(absent))
         except FileRefusedError as error:
             self._report(shown, str(error))

@@ -3,6 +3,7 @@
 - A spec file has one of ``SUFFIXES``. A JSON file is a spec only if it names the API version and is not a JSON schema,
   such as the one that ``evenkeel schema`` writes.
 - A link must lead to a spec file inside the source. Otherwise, an error could display lines of any file.
+- A link without a target is an error, unless its name shows that it is meant for another kind of file.
 - A first-boot file must be in the directory of its spec or below it, and is not reached through links. Otherwise,
   a spec could pass on a file of another team.
 """
@@ -21,6 +22,7 @@ from providers.limits import MAX_CUSTOM_DATA_BYTES
 SUFFIXES = (".yaml", ".yml", ".json")
 MAX_REFERENCED_BYTES = MAX_CUSTOM_DATA_BYTES
 
+_OTHER_FILES = (".json", ".md", ".txt", ".sh", ".ps1", ".py", ".tf", ".bicep", ".log", ".bak")
 _API_VERSION = re.compile(rf'"apiVersion"\s*:\s*"{API_VERSION.partition("/")[0]}/', re.IGNORECASE)
 _JSON_SCHEMA = re.compile(r'\{\s*"\$schema"\s*:\s*"https?://json-schema\.org/')
 
@@ -33,6 +35,11 @@ def is_spec_name(path: str) -> bool:
 def is_json(path: str) -> bool:
     """Whether a file is JSON by its name. Such files are often no specs, so that problems in reading them are ignored."""
     return path.lower().endswith(".json")
+
+
+def may_lead_to_specs(path: str) -> bool:
+    """Whether a link without a target may be meant for a spec or a directory of specs, so that fleets are missing."""
+    return not path.lower().endswith(_OTHER_FILES)
 
 
 def is_other_json(path: str, content: bytes | None) -> bool:

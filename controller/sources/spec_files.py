@@ -20,7 +20,13 @@ from typing import TYPE_CHECKING
 from controller.sources.file_reading import read_at_most
 from controller.sources.first_boot_files import read_referenced_file
 from controller.sources.git_activity import find_repository
-from controller.sources.rules import check_link_target, is_json, is_other_json, is_spec_name
+from controller.sources.rules import (
+    check_link_target,
+    is_json,
+    is_other_json,
+    is_spec_name,
+    may_lead_to_specs,
+)
 from controller.spec.compile import BrokenSpec, SpecSet, compile_specs
 from controller.spec.diagnostic import Diagnostic, sort_diagnostics
 from controller.spec.error_codes import Code
@@ -86,7 +92,10 @@ def read_sources(paths: Sequence[str], cache: FileCache | None = None) -> SpecFi
 
 
 def _report_path(reading: _Reading, path: Path, error: OSError) -> None:
-    if isinstance(error, FileNotFoundError):
+    if isinstance(error, FileNotFoundError) and path.is_symlink():
+        message = f"`{path}` is a link to something that does not exist"
+        reading.report(path, Code.PATH_MISSING, message, "restore its target, or remove the link")
+    elif isinstance(error, FileNotFoundError):
         reading.report(
             path,
             Code.PATH_MISSING,
@@ -159,10 +168,19 @@ def _spec_files(
             below.clear()
             continue
         below[:] = sorted(name for name in below if not name.startswith("."))
-        for name in sorted(names):
-            if not name.startswith(".") and is_spec_name(name):
-                path = Path(above, name)
+        for name in sorted(one for one in names if not one.startswith(".")):
+            path = Path(above, name)
+            if is_spec_name(name):
                 yield path, None if path.is_symlink() else f"{real}/{name}"
+            elif may_lead_to_specs(name) and path.is_symlink():
+                _check_target(reading, path)
+
+
+def _check_target(reading: _Reading, link: Path) -> None:
+    try:
+        link.stat()
+    except OSError as error:
+        _report_path(reading, link, error)
 
 
 def _read_file(

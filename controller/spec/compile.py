@@ -39,6 +39,7 @@ class BrokenSpec:
     ``scale_set_id`` is the ARM id of the scale set in lower case. A broken spec without it can be
     the spec of any fleet: while there is one, a missing spec does not mean that its fleet was
     removed. ``fleet`` is set if the only error is that another document has the same fleet name.
+    ``labels`` is None if an error may hide one.
     """
 
     name: str | None
@@ -46,6 +47,7 @@ class BrokenSpec:
     file: str
     line: int
     fleet: Fleet | None = None
+    labels: Mapping[str, str] | None = field(default=None, compare=False)
 
     @property
     def source(self) -> str:
@@ -205,6 +207,7 @@ def _compile(
                 draft.file,
                 draft.line,
                 _fleet(draft) if draft.only_shares_name else None,
+                draft.labels,
             )
             for draft in drafts
             if draft.broken

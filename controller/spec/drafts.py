@@ -10,6 +10,7 @@ from controller.spec.defaults_merge import with_defaults
 from controller.spec.diagnostic import Severity
 from controller.spec.error_codes import Code
 from controller.spec.model.fleet import KIND
+from controller.spec.model.lookup import fields_at
 from controller.spec.other_documents import (
     ignored_file,
     is_empty,
@@ -18,7 +19,7 @@ from controller.spec.other_documents import (
 from controller.spec.payload import load_payloads
 from controller.spec.resolve import scale_set_ref
 from controller.spec.validate import locate_finding, validate_document
-from controller.spec.yaml.nodes import find, text_at
+from controller.spec.yaml.nodes import MappingNode, find, text_at
 from controller.spec.yaml.secrets import SpecLines
 from controller.spec.yaml.source import Problem, to_diagnostic
 from controller.spec.yaml.spelling import NUMBER_PROBLEMS, numbers_read_as_text
@@ -70,6 +71,7 @@ class Draft:
     referenced_files: tuple[str, ...] = ()
     merged: Node | None = None
     """The document with its defaults; None if it names none."""
+    is_complete: bool = False
 
     @property
     def is_fleet(self) -> bool:
@@ -82,6 +84,25 @@ class Draft:
         return self.model is None or any(
             problem.severity is Severity.ERROR for problem in self.problems
         )
+
+    @property
+    def labels(self) -> dict[str, str] | None:
+        """The labels, also of a document with errors; None if one may be hidden by a typo, or was not read."""
+        root = self.merged if self.root and find(self.root, DEFAULTS) else self.root
+        if not (self.is_complete and isinstance(root, MappingNode)):
+            return None
+        metadata, labels = find(root, ("metadata",)), find(root, ("metadata", "labels"))
+        if not isinstance(metadata, MappingNode) or find(root, ("spec", "labels")):
+            return None
+        if root.entries.keys() - fields_at(()) or metadata.entries.keys() - fields_at(
+            ("metadata",)
+        ):
+            return None
+        if not isinstance(labels, MappingNode):
+            return {} if labels is None else None
+        found = {key: text_at(labels, (key,)) for key in labels.entries}
+        texts = {key: text for key, text in found.items() if text is not None}
+        return texts if len(texts) == len(found) else None
 
     @property
     def only_shares_name(self) -> bool:
@@ -197,6 +218,7 @@ def _draft(
     )
     if root is None:
         return draft
+    draft.is_complete = document.complete
     if find(root, DEFAULTS) is not None:
         _validate_with_defaults(draft, root, source, read, is_complete=document.complete)
     elif document.complete:

@@ -115,12 +115,22 @@ def _fix_scalar(expected: str, path: Path, node: ScalarNode) -> str:
         return "valid fields: " + ", ".join(fields) if fields else ""
     if expected in {"an integer", "a number"}:
         return _fix_number(expected, path, node)
-    return f"write `[{node.text}]`" if expected == "a list" else ""
+    return f"write `[{_entries(node.text)}]`" if expected == "a list" else ""
+
+
+def _entries(text: str) -> str:
+    """Return the entries of a list that was written as a range of digits, or without commas."""
+    if found := re.fullmatch(r"(\d) *(?:-|\N{EN DASH}|\.\.+|to) *(\d)", text):
+        first, last = sorted(map(int, found.groups()))
+        return ", ".join(map(str, range(first, last + 1)))
+    return ", ".join(re.findall(r"[^\s,;]+", text))
 
 
 def suggest_value(value: str, allowed: list[str]) -> str:
     """Suggest one of the allowed values."""
     choices = ", ".join(f"`{word}`" for word in allowed)
+    if len(several := _entries(value).split(", ")) > 1 and set(several) <= set(allowed):
+        return f"write each as an entry of a list: `{', '.join(several)}`"
     if value.lower() in YAML_1_1_BOOLEANS:
         return f"write one of {choices}"
     by_lower_case = {word.lower(): word for word in allowed}

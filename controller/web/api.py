@@ -198,9 +198,13 @@ def _instance_texts(state: FleetState) -> Items:
 
 def fleet_item(state: FleetState, *, is_behind: bool = False) -> _Object:
     """Return a fleet as ``get fleets`` prints it, with its conditions and the daemon's status."""
-    fleet_view = fleet_view_of(state)
+    fleet_view, fleet = fleet_view_of(state), state.accepted_spec.fleet
     line: _Object = (
-        {"name": state.name, "status": NOT_SEEN}
+        {
+            "name": state.name,
+            "status": NOT_SEEN,
+            **({"labels": dict(fleet.labels)} if fleet else {}),
+        }
         if fleet_view is None
         else {**fleet_facts(fleet_view, _totals(state, fleet_view)).document(), "name": state.name}
     )

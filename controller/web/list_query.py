@@ -48,7 +48,7 @@ class ListQuery:
         if self.names and self.names.isdisjoint(forms_of(state.name.lower(), state.key)):
             return False
         fleet = state.accepted_spec.fleet
-        return self.labels.matches(fleet.labels if fleet else {})
+        return self.labels.may_match(fleet.labels if fleet else None)
 
     def selects_item(self, position: Position, item: bytes) -> bool:
         """Whether an item, given as JSON, is on or after the page and has the values of the field selector."""

@@ -85,3 +85,16 @@ def test_json_specs_are_read(tmp_path: Path, open_source: Callable[[Path], SpecS
     write(tmp_path / "specs" / "data.json", "[" + "1," * 300_000)
     found = specs_of(open_source(tmp_path))
     assert (sorted(fleet.name for fleet in found.fleets), found.diagnostics) == (["api", "web"], ())
+
+
+@SOURCES
+def test_link_to_a_missing_directory(
+    tmp_path: Path, open_source: Callable[[Path], SpecSource]
+) -> None:
+    """A link without a target is an error, because fleets may be missing, unless it is named like another kind of file."""
+    write(tmp_path / "specs" / "web.yaml", spec("web"))
+    for name in ("prod.eu", "README.md"):
+        (tmp_path / "specs" / name).symlink_to("gone")
+    assert ["prod.eu" in error.message for error in specs_of(open_source(tmp_path)).errors] == [
+        True
+    ]

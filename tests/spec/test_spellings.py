@@ -118,8 +118,6 @@ def test_joined_files_have_several_marks() -> None:
         ("team: payments", "team: __TEAM__", 5, "`__TEAM__`"),
         ("team: payments", "team: '%TEAM%'", 5, "`%TEAM%`"),
         ("web-rg", "web\u200b-rg", 9, "U+200B"),
-        ("web-rg", "\u00a0web-rg", 9, "U+00A0"),
-        ("  replicas", "\u00a0 replicas", 11, "U+00A0"),
     ],
 )
 def test_unfinished_text_is_named(old: str, new: str, line: int, message: str) -> None:
@@ -227,3 +225,25 @@ def test_hint_leads_to_a_valid_value(old: str, new: str, remedy: str) -> None:
     (error,) = compiled(edited((old, new))).errors
     assert remedy in error.help
     assert bool(remedy) == bool(error.help)
+
+
+@pytest.mark.parametrize("space", ["\u00a0", "\u2007", "\u202f"])
+def test_no_break_space_is_a_space(space: str) -> None:
+    """A spec whose spaces are all no-break spaces, as copied from a web page, describes the same fleet."""
+    text = edited(("westeurope", "West Europe  # the nearest"))
+    (plain,), (copied,) = compiled(text).fleets, compiled(text.replace(" ", space)).fleets
+    assert copied.spec_digest == plain.spec_digest
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        'tags: {note: "a,\u00a0b\u00a0# c"}',
+        "tags:\n    note: Room\u00a0#1,\u00a0left",
+        "tags:\n    note: |-\n      [a,\u00a0b]\u00a0# c",
+    ],
+)
+def test_no_break_spaces_in_values_stay(field: str) -> None:
+    """A value that its field accepts keeps its no-break spaces, so that no VM is changed for them."""
+    (fleet,) = compiled(edited(("  replicas: 6", f"  replicas: 6\n  {field}"))).fleets
+    assert fleet.tags["note"].count("\u00a0") == field.count("\u00a0")

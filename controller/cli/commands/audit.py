@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import re
+from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
+from controller.cli.options.trail_options import trail_options
 from controller.cli.output.standard_output import CommandGroup
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from controller.cli.output.printer import Printer
 
 _HELP = """Show or verify the audit trail, in which reconcile and run record all changes.
+Without FILE, it is that of --audit, or else of the daemon in --state-dir.
 
 \b
 Examples:
-  evenkeel audit verify .evenkeel/audit.jsonl
+  evenkeel audit verify
   evenkeel audit show .evenkeel/audit.jsonl --fleet web
 """
 
@@ -37,7 +42,7 @@ Examples:
 """
 
 _SHOW = """List all recorded changes: time, user, change, reason and result. With
---instance, also why that instance was deleted, if it was.
+--instance, also why that VM was deleted, if it was.
 
 \b
 Examples:
@@ -53,7 +58,21 @@ Examples:
 """
 
 _CODES = "Exit codes: 0 intact, 1 modified, damaged or not readable, 64 usage."
-_FILE = click.Path(path_type=Path)
+
+
+def _file_argument(function: Callable[..., int]) -> Callable[..., int]:
+    """Add the argument FILE, whose default is the trail that the other commands use."""
+
+    @wraps(function)
+    def collected(file: Path | None, trail: Path | None, **values: Any) -> int:
+        if not (file or trail):
+            raise click.UsageError(
+                "no audit trail was found; name it as FILE, with --audit or with --state-dir"
+            )
+        return function(file=file or trail, **values)
+
+    argument = click.argument("file", type=click.Path(path_type=Path), required=False)
+    return argument(trail_options(collected))
 
 
 @click.group("audit", cls=CommandGroup, help=_HELP, no_args_is_help=True)
@@ -71,7 +90,7 @@ def _anchors(
 
 
 @command.command("verify", cls=StrictCommand, help=_VERIFY, epilog=_CODES)
-@click.argument("file", type=_FILE)
+@_file_argument
 @click.option(
     "--head",
     "heads",
@@ -98,12 +117,12 @@ def verify(
 
 
 @command.command("show", cls=StrictCommand, help=_SHOW, epilog=_CODES)
-@click.argument("file", type=_FILE)
+@_file_argument
 @click.option(
     "--fleet", envvar="EVENKEEL_FLEET", metavar="NAME", help="Only changes of this fleet."
 )
 @click.option(
-    "--instance", envvar="EVENKEEL_INSTANCE", metavar="NAME", help="Only changes of this instance."
+    "--instance", envvar="EVENKEEL_INSTANCE", metavar="NAME", help="Only changes of this VM."
 )
 @printer_options(["text", "json", "yaml"])
 def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: Printer) -> int:
@@ -114,7 +133,7 @@ def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: 
 
 
 @command.command("drift", cls=StrictCommand, help=_DRIFT, epilog=_CODES)
-@click.argument("file", type=_FILE)
+@_file_argument
 @click.option("--fleet", envvar="EVENKEEL_FLEET", metavar="NAME", help="Only drift of this fleet.")
 @printer_options(["text", "json", "yaml"])
 def show_drift(file: Path, *, fleet: str | None, printer: Printer) -> int:

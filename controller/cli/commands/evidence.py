@@ -9,6 +9,7 @@ import click
 
 from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
+from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 if TYPE_CHECKING:
@@ -38,18 +39,7 @@ Examples:
     type=click.Path(path_type=Path),
     help="Output: NAME.zip, or a new or empty directory.",
 )
-@click.option(
-    "--audit",
-    envvar="EVENKEEL_AUDIT",
-    type=click.Path(path_type=Path),
-    help="Audit trail to verify.",
-)
-@click.option(
-    "--state-dir",
-    envvar="EVENKEEL_STATE_DIR",
-    type=click.Path(path_type=Path),
-    help="State directory of the daemon, to verify its audit trail.",
-)
+@trail_options
 @source_options
 @printer_options()
 @click.pass_context
@@ -58,15 +48,11 @@ def command(
     paths: tuple[str, ...],
     *,
     out: Path,
-    audit: Path | None,
-    state_dir: Path | None,
+    trail: Path | None,
     source: ProviderOptions,
     printer: Printer,
 ) -> int:
     """Observe once and write the bundle."""
     from controller.cli.handlers.evidence import EvidenceRequest, write_evidence
 
-    if audit is not None and state_dir is not None:
-        raise click.UsageError("--audit cannot be combined with --state-dir")
-    trail = audit if state_dir is None else state_dir / "audit.jsonl"
     return write_evidence(EvidenceRequest(paths, out, trail, source, printer), context)

@@ -18,7 +18,7 @@ from controller.cli.config.costs import read_costs
 from controller.cli.config.fields import FieldError
 from controller.cli.config.metrics import read_metrics
 from controller.cli.config.notify import read_receivers
-from controller.cli.config.settings import COMMAND_LINE_ONLY, Setting, settings_of
+from controller.cli.config.settings import COMMAND_LINE_ONLY, Setting, key_of, settings_of
 from controller.cli.config.waves import read_policy
 from controller.cli.options.durations import Seconds, has_unit
 from controller.core.model.suggestions import shell_command
@@ -28,6 +28,7 @@ from controller.spec.suggest import closest_field, describe_value, suggest_value
 from controller.spec.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 from controller.spec.yaml.secrets import SpecLines
 from controller.spec.yaml.source import Problem, to_diagnostic
+from controller.spec.yaml.spelling import spelled_as
 from controller.spec.yaml.syntax import compose
 from controller.spec.yaml.text import MAX_BYTES, decode, forbidden_characters, split_lines
 from providers.encodings import read_limited
@@ -250,33 +251,30 @@ def _value(option: click.Option, node: Node) -> object:
 def _single(option: click.Option, node: Node) -> object:
     if not isinstance(node, ScalarNode) or node.value is None:
         raise FieldError(f"expected one value, found {describe_value(node)}")
-    if isinstance(option.type, Seconds) and has_unit(node.text):
-        return _converted(option, node)
-    wanted, words = _wanted(option)
-    if not isinstance(node.value, wanted) or (wanted is not bool and isinstance(node.value, bool)):
+    is_duration = isinstance(option.type, Seconds) and has_unit(node.text)
+    wanted, words = type_of(option)
+    value = node.value if is_duration else spelled_as(wanted, node, key_of(option))
+    if value is None:
         quote = f'quote it: `"{node.text}"`' if wanted is str else ""
         raise FieldError(f"expected {words}, found {describe_value(node)}", remedy=quote)
     if isinstance(option.type, click.Choice):
         allowed = [str(one) for one in option.type.choices]
-        if node.value not in allowed:
+        if value not in allowed:
             remedy = suggest_value(node.text, allowed)
             raise FieldError(f"`{node.text}` is not an allowed value", Code.UNKNOWN_VALUE, remedy)
-    return _converted(option, node)
-
-
-def _converted(option: click.Option, node: ScalarNode) -> object:
     try:
-        option.type.convert(node.value, option, None)
+        option.type.convert(value, option, None)
     except click.BadParameter as error:
         raise FieldError(error.message, Code.OUT_OF_RANGE) from error
-    return node.value
+    return value
 
 
-def _wanted(option: click.Option) -> tuple[type | tuple[type, ...], str]:
+def type_of(option: click.Option) -> tuple[type, str]:
+    """Return the type that the values of an option have in the file, and its name for people."""
     if option.is_flag:
         return bool, "`true` or `false`"
     if option.count or isinstance(option.type, click.types.IntParamType):
         return int, "a whole number"
     if isinstance(option.type, click.types.FloatParamType):
-        return (int, float), "a number"
+        return float, "a number"
     return str, "text"

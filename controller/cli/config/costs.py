@@ -48,14 +48,16 @@ class _Budget(ConfigModel):
         AfterValidator(check_selector),
     ]
     max_hourly_cost: Annotated[
-        int | float,
+        float,
         Field(gt=0, le=MAX_AMOUNT),
         needs(f"a number above 0, up to {MAX_AMOUNT}", "the currency is that of the price file"),
     ]
 
     def to_budget(self) -> CostBudget:
         return CostBudget(
-            parse_selector(self.match), self.match, Decimal(str(self.max_hourly_cost))
+            parse_selector(self.match),
+            self.match,
+            Decimal(str(self.max_hourly_cost).removesuffix(".0")),
         )
 
 
@@ -65,7 +67,7 @@ class _Paid(ConfigModel):
     count: Annotated[int, between(1, MAX_COUNT)]
 
     def to_paid_size(self) -> PaidSize:
-        return PaidSize(self.size, self.region.replace(" ", "").lower(), self.count)
+        return PaidSize(self.size, "".join(self.region.split()).lower(), self.count)
 
 
 def read_costs(

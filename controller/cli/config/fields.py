@@ -28,6 +28,7 @@ from controller.spec.error_codes import Code
 from controller.spec.suggest import closest_field
 from controller.spec.yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 from controller.spec.yaml.source import Problem
+from controller.spec.yaml.spelling import spelled_as
 
 if TYPE_CHECKING:
     from pydantic import ValidatorFunctionWrapHandler
@@ -97,10 +98,10 @@ def validate(
 
     ``owner`` follows an unknown key in its error, as in ``of a wave``. ``allowed`` is the help if no key is similar.
     """
+    types = {to_camel(name): one.annotation for name, one in model.model_fields.items()}
+    values = {key: _plain(node, key, types.get(key)) for key, node in table.entries.items()}
     try:
-        return Validated(
-            model.model_validate({key: _plain(node) for key, node in table.entries.items()})
-        )
+        return Validated(model.model_validate(values))
     except ValidationError as invalid:
         errors = invalid.errors()
     problems: list[Problem] = []
@@ -123,8 +124,12 @@ def validate(
     return Validated(None, problems, [] if has_invalid_field else missing)
 
 
-def _plain(node: Node) -> object:
-    """Return the value of a field. Lists have their items as written: the argument ``0x10`` is not 16."""
+def _plain(node: Node, key: str, kind: object) -> object:
+    """Return the value of a field, read as in a spec. Lists have their items as written: the argument ``0x10`` is not 16."""
+    if isinstance(kind, type) and kind in {bool, int, float}:
+        found = spelled_as(kind, node, key)
+        if found is not None:
+            return found
     if isinstance(node, SequenceNode):
         return tuple(item.text if isinstance(item, ScalarNode) else None for item in node.items)
     return node.value if isinstance(node, ScalarNode) else {}

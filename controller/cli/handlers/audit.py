@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from controller.cli.output.audit_text import (
     change_document,
     change_lines,
+    completions_in,
     examination_document,
     examination_text,
     examined,
@@ -53,14 +54,15 @@ def show(file: Path, fleet: str | None, instance: str | None, printer: Printer) 
     for gap in found.breaks:
         printer.message(f"evenkeel: {gap.place}: {gap.sentence}")
     changes = [change for change in found.changes if matches(change, fleet, instance)]
+    ended = completions_in(found)
     failures = recorded_failures(found, fleet, instance)
     deletions = look_up(file, fleet, instance) if instance else ()
     if printer.output == "text":
-        lines = "\n".join(change_lines(changes, printer.out)) or "no changes recorded"
+        lines = "\n".join(change_lines(changes, printer.out, ended)) or "no changes recorded"
         lines = "\n".join([lines, *failure_lines(failures, printer.out)])
         printer.data(f"{lines}\n\n{deletions_text(deletions, printer.out)}" if deletions else lines)
     else:
-        listed = [change_document(change) for change in changes]
+        listed = [change_document(change, ended.get(change.seq, ())) for change in changes]
         more = deletions_entry(deletions) if instance else {}
         printer.document({"formatVersion": "1.0", "changes": listed, "failures": failures, **more})
     return 0 if found.intact else 1

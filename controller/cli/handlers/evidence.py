@@ -98,7 +98,7 @@ def write_evidence(request: EvidenceRequest, context: click.Context) -> int:
 def _observe(request: EvidenceRequest, specs: Loaded) -> ObservedFleets:
     """Observe the fleets. Without any valid spec, the bundle contains only the errors."""
     if specs.fleets:
-        return observe_fleets(request.paths, request.source, request.printer)
+        return observe_fleets(request.paths, request.source, request.printer, trail=request.trail)
     load_specs(request.paths, request.printer)
     now = WallClock().now
     return ObservedFleets((), tuple(broken_fleets(specs.broken, now)), now, Exit.ERROR)

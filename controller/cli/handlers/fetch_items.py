@@ -154,7 +154,7 @@ def _selected(fleets: Sequence[Item], request: ViewRequest) -> list[Item]:
         one
         for one, names in zip(fleets, known, strict=True)
         if (not request.names or not names.isdisjoint(request.names))
-        and request.selector.matches(_labels(one))
+        and request.selector.may_match(_labels(one))
     ]
 
 
@@ -165,9 +165,9 @@ def _forms(fleet: Item) -> set[str]:
     return {name, f"{group}/{name}", scale_set, str(fleet.get("label", name))}
 
 
-def _labels(fleet: Item) -> dict[str, str]:
+def _labels(fleet: Item) -> dict[str, str] | None:
     found = fleet.get("labels")
-    return {key: str(value) for key, value in found.items()} if isinstance(found, dict) else {}
+    return {key: str(value) for key, value in found.items()} if isinstance(found, dict) else None
 
 
 def _time(text: object) -> datetime:

@@ -31,12 +31,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Loaded:
-    """The specs at some paths: valid fleets, invalid specs, all diagnostics, and the number of files."""
+    """The specs at some paths: valid fleets, invalid specs, all diagnostics, the number of files, and the paths that could not be read."""
 
     fleets: tuple[Fleet, ...]
     broken: tuple[BrokenSpec, ...]
     diagnostics: tuple[Diagnostic, ...]
     files: int
+    unread: tuple[str, ...] = ()
 
     @property
     def has_errors(self) -> bool:
@@ -55,7 +56,7 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
     if (metrics := configured_metrics()) is not None:
         compiled = check_metrics(compiled, metrics)
     fleets = labels.labelled(compiled.fleets)
-    unread = (one.file for one in sources.diagnostics if one.is_error)
+    unread = tuple(one.file for one in sources.diagnostics if one.is_error)
     remember_fleets(fleets, (*unread, *(one.file for one in compiled.broken)))
     return Loaded(
         fleets=fleets,
@@ -68,6 +69,7 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
             ]
         ),
         files=len(sources.files),
+        unread=unread,
     )
 
 

@@ -60,8 +60,8 @@ def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
 ) -> ObservedFleets:
     """Read specs, observe their fleets once, and report errors on stderr.
 
-    ``selector`` selects fleets by label. It leaves out invalid specs, because their labels cannot be trusted.
-    ``of_instances``: a name can be followed by that of an instance. ``trail`` adds what was recorded with that audit trail.
+    ``selector`` selects fleets by label. It includes invalid specs that may have the labels.
+    ``of_instances``: a name can be followed by that of a VM. ``trail`` adds what was recorded with that audit trail.
     """
     prepared = prepare(
         paths, source, printer, names=names, of_instances=of_instances, selector=selector
@@ -79,11 +79,15 @@ def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """The fleets to observe, and the invalid specs to report. ``faulty``: the exit code must be that of an error."""
+    """The fleets to observe, and the invalid specs to report. ``faulty``: the exit code must be that of an error.
+
+    ``unread`` are paths that could not be read, and may have more such fleets.
+    """
 
     fleets: tuple[Fleet, ...]
     broken: tuple[BrokenSpec, ...]
     faulty: bool
+    unread: tuple[str, ...] = ()
 
 
 def prepare(
@@ -99,12 +103,13 @@ def prepare(
     printer.message(f"evenkeel: {source.sentence}")
     specs = load_specs(paths, printer, names=names)
     fleets = select_fleets(specs, names, of_instances=of_instances)
+    # For a fleet selected by name, errors in other specs do not matter.
+    broken = () if names else specs.broken
     if selector is not None:
         fleets = tuple(fleet for fleet in fleets if selector.matches(fleet.labels))
-    # For a fleet selected by name, errors in other specs do not matter.
-    return Prepared(
-        fleets, () if names or selector else specs.broken, specs.has_errors and not names
-    )
+        broken = tuple(one for one in broken if selector.may_match(one.labels))
+    unread = () if names else specs.unread
+    return Prepared(fleets, broken, specs.has_errors and not names, unread)
 
 
 async def observe_prepared(

@@ -100,6 +100,11 @@ def wait_for_fleets(request: ViewRequest, goal: Goal, timeout: float, printer: P
     prepared = prepare(
         request.paths, request.source, printer, names=request.names, selector=selector
     )
+    if prepared.unread:
+        raise CommandError(
+            f"{prepared.unread[0]} cannot be read, and may have fleets to wait for",
+            hint="fix the errors above",
+        )
     with open_provider(request.source, read_only=True, fleets=prepared.fleets) as opened:
         limited = Deadline(opened.provider, opened.clock, timeout)
         composition = replace(opened, provider=limited)

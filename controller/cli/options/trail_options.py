@@ -19,7 +19,7 @@ _OPTIONS = (
         "--audit",
         envvar="EVENKEEL_AUDIT",
         type=click.Path(path_type=Path),
-        help="Audit trail to read the history of VMs from.",
+        help="Audit trail to read. Default: that of the daemon in --state-dir",
     ),
     STATE_DIRECTORY_OPTION,
 )

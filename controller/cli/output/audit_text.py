@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from controller.cli.output.exit_codes import CommandError
+from controller.core.audit.completions import Completion, action_of, completions
 from controller.core.audit.records import Entry
 from controller.engine.audit.trail_reader import verify_trail
 from controller.formats.redact import redact
@@ -64,30 +65,46 @@ def examination_document(found: TrailVerification) -> dict[str, Json]:
 
 
 def matches(change: Change, fleet: str | None, instance: str | None) -> bool:
-    """Whether a change concerns a fleet and an instance; None matches any."""
+    """Whether a change concerns a fleet and a VM; None matches any."""
     named = fleet is None or change.intent.get("fleet") == fleet
     return named and (instance is None or instance in change.intent.get("targets", ()))
 
 
-def change_document(change: Change) -> dict[str, Any]:
+def completions_in(found: TrailVerification) -> dict[int, list[Completion]]:
+    """Return how the work of the changes in a trail has ended, by their numbers."""
+    entries = [Entry(one.seq, one.intent, {"outcome": one.outcome}) for one in found.changes]
+    entries += [Entry(one.seq, one.body) for one in found.observations]
+    return completions(sorted(entries, key=lambda one: one.seq))
+
+
+def change_document(change: Change, ended: Sequence[Completion] = ()) -> dict[str, Any]:
     """Return the recorded change with its result as JSON."""
     result: dict[str, Json] = {
         "outcome": change.outcome,
         "code": change.code or None,
         "message": change.message or None,
+        "completed": [
+            {"target": one.target, "succeeded": one.succeeded, "message": one.words}
+            for one in ended
+        ],
     }
-    shown = redact({"seq": change.seq, **change.intent, "result": result})
+    action = action_of(Entry(change.seq, change.intent))
+    shown = redact({"seq": change.seq, **change.intent, "action": action, "result": result})
     return dict(shown) if isinstance(shown, dict) else {}
 
 
-def change_lines(changes: Sequence[Change], screen: Screen) -> Iterator[str]:
+def change_lines(
+    changes: Sequence[Change],
+    screen: Screen,
+    ended: Mapping[int, Sequence[Completion]] | None = None,
+) -> Iterator[str]:
     """Return lines such as ``41  2026-11-21T12:00:00Z  web  create web-000007  accepted``, with reasons below them."""
     for one in changes:
         intent = one.intent
         target = ", ".join(intent.get("targets", ())) or "scale set"
-        outcome = one.outcome or "no result recorded"
-        code = f" ({one.code})" if one.code else ""
-        head = f"{one.seq}  {intent.get('at')}  {intent.get('fleet')}  {intent.get('call')} {target}  {outcome}{code}"
+        action = f"{action_of(Entry(one.seq, intent))} {target}"
+        outcome = _outcome(one, (ended or {}).get(one.seq, ()))
+        head = f"{one.seq}  {intent.get('at')}  {intent.get('fleet')}  {action}  {outcome}"
         yield screen.wrap(head, "    ", first="")
         for because in intent.get("because", ()):
             yield screen.wrap(f"{because['reason']}: {because['why']}", "      ", first="    ")
@@ -100,6 +117,16 @@ def change_lines(changes: Sequence[Change], screen: Screen) -> Iterator[str]:
             by = f" by {approval['by']}" if approval.get("by") else ""
             text = f"approval from {approval.get('from')}{by}: {approval.get('why')}"
             yield screen.wrap(text, "      ", first="    ")
+
+
+def _outcome(change: Change, ended: Sequence[Completion]) -> str:
+    """Return how the work has ended for each target, or else Azure's answer to the request."""
+    answer = (change.outcome or "no result recorded") + f" ({change.code})" * bool(change.code)
+    by_target = dict.fromkeys(change.intent.get("targets", ()), answer)
+    by_target |= {one.target: one.words for one in ended}
+    if len(different := set(by_target.values())) <= 1:
+        return next(iter(different), answer)
+    return "; ".join(f"{target} {words}" for target, words in by_target.items())
 
 
 def _references(change: Change) -> Iterator[str]:
@@ -117,7 +144,7 @@ def _references(change: Change) -> Iterator[str]:
 def recorded_failures(
     found: TrailVerification, fleet: str | None, instance: str | None
 ) -> list[dict[str, Json]]:
-    """Return the failures that passes have observed, of a fleet and an instance; None matches any."""
+    """Return the failures that passes have observed, of a fleet and a VM; None matches any."""
     entries = (Entry(one.seq, one.body) for one in found.observations)
     return [
         {"seq": one.seq, "fleet": one.text("fleet"), **row}

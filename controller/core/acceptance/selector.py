@@ -44,6 +44,10 @@ class Selector:
         """Whether a fleet with these labels is selected."""
         return all(term.matches(labels) for term in self.terms)
 
+    def may_match(self, labels: Mapping[str, str] | None) -> bool:
+        """Whether a fleet is selected, or may be because its labels are unknown."""
+        return labels is None or self.matches(labels)
+
     def __str__(self) -> str:
         """The selector in the syntax of ``parse_selector``."""
         return ",".join(map(str, self.terms))

@@ -6,7 +6,6 @@ the message adds the options that lead to the same fleets, with ``Invocation.com
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 from dataclasses import dataclass, field, replace
@@ -117,7 +116,7 @@ def _quoted(word: str) -> str:
     escaped = (
         one
         if one.isprintable() and one not in "'\\`"
-        else "".join(f"\\x{byte:02x}" for byte in os.fsencode(one))
+        else "".join(f"\\x{byte:02x}" for byte in one.encode(errors="surrogateescape"))
         for one in word
     )
     return f"$'{''.join(escaped)}'"

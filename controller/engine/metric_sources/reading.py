@@ -64,18 +64,23 @@ def parse_document(content: bytes, at: datetime, origin: str, *, per_member: boo
     form = '{"members": {"VM": 12.5}}' if per_member else 'a number or {"value": 12.5}'
     try:
         document = json.loads(content, parse_int=float)
-    except (ValueError, RecursionError):
+    except (ValueError, RecursionError) as error:
         what = "is not JSON" if content.strip() else "is empty"
-        raise MetricError(f"{origin} {what}; expected {form}") from None
+        if isinstance(error, json.JSONDecodeError) and content.strip():
+            what += f" at line {error.lineno}, column {error.colno}"
+        raise MetricError(f"{origin} is malformed: it {what}; expected {form}") from None
     fields = document if isinstance(document, dict) else {"value": document}
     if "time" in fields:
         at = _time(fields["time"], origin)
     found = fields.get(MEMBERS if per_member else "value")
     if per_member and isinstance(found, dict):
-        return Reading(at, by_label={k: v for k, v in found.items() if isinstance(v, float)})
+        numbers = {name: value for name, value in found.items() if isinstance(value, float)}
+        # A VM without a value has null. Anything else in place of all numbers is a mistake of the writer.
+        if numbers or all(value is None for value in found.values()):
+            return Reading(at, by_label=numbers)
     if not per_member and isinstance(found, float):
         return Reading(at, found)
-    raise MetricError(f"{origin} is not in the expected form: {form}")
+    raise MetricError(f"{origin} is malformed: it is not in the expected form: {form}")
 
 
 def _time(value: object, origin: str) -> datetime:
@@ -87,5 +92,5 @@ def _time(value: object, origin: str) -> datetime:
     except (ValueError, OverflowError, OSError):
         pass
     raise MetricError(
-        f"`time` in {origin} must be seconds since 1970, or a time such as 2026-11-21T12:00:00Z"
+        f"{origin} is malformed: `time` must be seconds since 1970, or a time such as 2026-11-21T12:00:00Z"
     )

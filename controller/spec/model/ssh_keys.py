@@ -27,6 +27,8 @@ def check_ssh_key(text: str) -> str:
         )
     words = text.split()
     problem = _format_problem(words) or _data_problem(words[0], words[1])
+    if problem is None and not text.strip()[: len(words[0]) + len(words[1]) + 2].isascii():
+        problem = "the parts of the SSH key are not separated by spaces", _SOURCE
     if problem is not None:
         raise field_error(Code.SSH_KEY, *problem)
     return text

@@ -264,7 +264,8 @@ def is_managed_image(image_id: str | None) -> bool:
 
 
 def _conflicting_names(spec: Spec) -> Iterator[Finding]:
-    protected = {entry.name.lower() for entry in spec.protection.instances}
+    # A protection with an end only delays the deletion. Whether it has ended is for the planner to say.
+    protected = {entry.name.lower() for entry in spec.protection.instances if entry.until is None}
     for index, name in enumerate(spec.scale_in.remove):
         if name.lower() in protected:
             yield Finding(

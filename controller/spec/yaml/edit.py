@@ -11,6 +11,7 @@ import yaml
 
 from controller.spec.yaml.nodes import format_path, to_python
 from controller.spec.yaml.source import LINE_BREAK, Problem
+from controller.spec.yaml.spaces import with_plain_spaces
 from controller.spec.yaml.syntax import best_loader, compose
 from controller.spec.yaml.text import decode
 from providers.encodings import encoding_of
@@ -72,7 +73,7 @@ def set_value(content: bytes, line: int, path: Path, value: Value) -> bytes:
     number = max((at for at, (start, _) in enumerate(wanted) if start <= line), default=0)
     encoding, mark = encoding_of(content)
     text = content[mark:].decode(encoding)
-    roots = _parse(text)
+    roots = _parse(with_plain_spaces(text))
     if not roots:
         raise EditError("the file contains no document", _BY_HAND)
     edited = content[:mark] + _edited(text, roots[number], path, value).encode(encoding)

@@ -7,11 +7,13 @@ documented format keep their meaning and their digest, and cost no extra time.
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from controller.spec.error_codes import Code
 from controller.spec.yaml.nodes import MappingNode, Path, ScalarNode, find, walk
+from controller.spec.yaml.spaces import NO_BREAK_SPACES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -65,8 +67,32 @@ def respell(error: ErrorDetails, path: Path, node: Node | None) -> Json:
     """Return the value that was meant, in the spelling that the field accepts; None if that is not clear."""
     if not isinstance(node, ScalarNode):
         return None
-    read = _READERS.get(error["type"])
-    return None if read is None else read(node, path, error)
+    read, plain = _READERS.get(error["type"]), _with_spaces(node)
+    found = None if read is None else read(plain, path, error)
+    return plain.text if found is None and plain is not node else found
+
+
+def spelled_as(kind: type, node: Node, key: str) -> Json:
+    """Return a value of another file as a field of a spec with this name and type reads it; None if that rejects it.
+
+    ``kind`` is ``bool``, ``int``, ``float`` or ``str``.
+    """
+    if not isinstance(node, ScalarNode) or node.value is None:
+        return None
+    if isinstance(node.value, bool):
+        return node.value if kind is bool else None
+    if type(node.value) is kind or (kind is float and isinstance(node.value, int)):
+        return node.value
+    name = "string_type" if kind is str else f"{kind.__name__}_type"
+    error: ErrorDetails = {"type": name, "loc": (key,), "msg": "", "input": node.value}
+    if kind is float and _INTEGER.fullmatch(node.text.strip()):
+        return int(node.text)
+    return _READERS[name](_with_spaces(node), (key,), error)
+
+
+def _with_spaces(node: ScalarNode) -> ScalarNode:
+    text = node.text.translate(NO_BREAK_SPACES)
+    return node if text == node.text else replace(node, value=text.strip(), text=text.strip())
 
 
 def _text(node: ScalarNode, _path: Path, _error: ErrorDetails) -> Json:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from controller.spec.diagnostic import Span
 from controller.spec.error_codes import Code
 from controller.spec.yaml.source import LINE_BREAK, Problem
+from controller.spec.yaml.spaces import with_plain_spaces
 from providers.encodings import NotTextError, decode_text
 
 if TYPE_CHECKING:
@@ -38,13 +39,6 @@ INVISIBLE = re.compile(
     + "|[\u200c\u200d](?=[\x00-\x7f]|$)|(?:^|(?<=[\x00-\x7f]))[\u200c\u200d]"
 )
 """Characters that a reader of the spec does not see."""
-
-_NOT_A_SPACE = re.compile(
-    "^[ \t-]*[\u00a0\u2007\u202f]"  # in the indentation
-    "|^[ \t-]*[\\w./\"'-]+: *[\u00a0\u2007\u202f]"  # after a key
-    "|^[^#]*[\u00a0\u2007\u202f]$"  # at the end
-)
-"""Spaces of web pages and word processors, where YAML expects normal ones."""
 
 _SURROGATES = re.compile(
     r"(?<!\\)((?:\\\\)*)\\u(d[89ab][0-9a-f]{2})\\u(d[c-f][0-9a-f]{2})", re.IGNORECASE
@@ -73,7 +67,7 @@ def decode(content: bytes) -> str | Problem:
         span = Span(len(lines), column, column + 1)
         return Problem(Code.NOT_UTF8, str(error), span, help=error.remedy)
     # YAML allows a byte order mark before each document, as in files that were joined.
-    return _JOINED.sub("", text) if _BOM in text else text
+    return with_plain_spaces(_JOINED.sub("", text) if _BOM in text else text)
 
 
 def forbidden_characters(lines: Sequence[str]) -> Iterator[Problem]:
@@ -82,7 +76,7 @@ def forbidden_characters(lines: Sequence[str]) -> Iterator[Problem]:
     for number, line in enumerate(lines, start=1):
         if line.isascii() and line.isprintable():
             continue
-        for match in (*INVISIBLE.finditer(line), *_NOT_A_SPACE.finditer(line)):
+        for match in INVISIBLE.finditer(line):
             found += 1
             if found > _SHOWN_AT_MOST:
                 return

@@ -107,7 +107,15 @@ def test_invalid_output_paths(shell: Shell) -> None:
     assert (ran.code, "full is not empty; nothing was written" in ran.err) == (1, True)
     ran = shell.run("evidence", "specs", "--out", "full/note.txt/x.zip")
     assert (ran.code, "the bundle cannot be written" in " ".join(ran.err.split())) == (1, True)
-    both = ("--audit", "a", "--state-dir", "b")
-    assert shell.run("evidence", "specs", "--out", "x", *both).code == 64
     shell.run("evidence", "specs", "--out", "x", "--audit", "nothing.jsonl")
     assert documents(shell.folder / "x")["audit"]["error"] == "No such file or directory"
+
+
+def test_trail_is_found_without_options(shell: Shell) -> None:
+    """``evidence`` and ``audit`` use the trail in which the other commands have recorded their changes."""
+    shell.converged()
+    assert shell.run("audit", "verify").code == 64
+    assert shell.run("hold", "web-000001").code == 0
+    assert shell.run("evidence", "--out", "bundle").code == 0
+    assert documents(shell.folder / "bundle")["audit"]["changes"] > 0
+    assert "tag web-000001  accepted" in shell.run("audit", "show").out

@@ -133,3 +133,30 @@ def test_invalid_condition_is_usage_error(shell: Shell, goal: str) -> None:
     assert shell.run("wait", "web", f"--for={goal}").code == 64
     with pytest.raises(ValueError, match=r"[a-z]"):
         parse_goal(goal)
+
+
+@pytest.mark.parametrize(
+    ("metadata", "code"),
+    [
+        ("labels: {team: pay}", 1),
+        ("labels: {team: shop}", 0),
+        ("annotations: {}", 0),
+        ("lables: {team: shop}", 1),
+        ("labels: [team: shop]", 1),
+        ("labels: {team: shop", 1),
+    ],
+)
+def test_invalid_spec_may_have_the_label(shell: Shell, metadata: str, code: int) -> None:
+    """A wait by label fails for an invalid spec, unless its labels can be read and do not match."""
+    for name, line in ((shell.spec(), "labels: {team: pay}"), (shell.broken_spec(), metadata)):
+        text = (shell.folder / name).read_text()
+        shell.write(name, text.replace("metadata:\n", f"metadata:\n  {line}\n"))
+    shell.run("reconcile", "specs/web.yaml", "--until-converged")
+    assert shell.run("wait", "-l", "team=pay", "--timeout", "0").code == code
+
+
+def test_unread_path_ends_the_wait(shell: Shell) -> None:
+    """A path that cannot be read may have fleets, so only a wait for a named fleet succeeds."""
+    shell.converged()
+    (shell.folder / "specs/prod").symlink_to("../gone")
+    assert [shell.run("wait", *names).code for names in ((), ("web",))] == [1, 0]

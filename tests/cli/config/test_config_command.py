@@ -110,8 +110,8 @@ def test_closed_system_directory_is_no_error(tmp_path: Path) -> None:
         ("pool: a", "1:1", "pass --pool on the command line"),
         ("replace: {cancel: true}", "1:11", "pass --cancel on the command line"),
         ("verbose: true", "1:10", "expected a whole number, found `true`"),
-        ("reconcile: {dryRun: yes}", "1:21", "expected `true` or `false`, found string `yes`"),
-        ("state: 3", "1:8", 'quote it: `"3"`'),
+        ("reconcile: {dryRun: ja}", "1:21", "expected `true` or `false`, found string `ja`"),
+        ("state: true", "1:8", 'quote it: `"true"`'),
         ("specs: specs/", "1:8", "expected a list"),
         ("reconcile: 3", "1:12", "`reconcile` is a command and needs a mapping of settings"),
         ("audit: {archived: true}", "1:9", "unknown setting `archived` of `audit`"),
@@ -174,3 +174,22 @@ def test_settings_of_other_commands(shell: Shell) -> None:
     shell.write("c.yaml", "{for: condition=Ready, base: origin/main}")
     for words in (("hold", "web/web-000001"), ("simulate", path, "--hours", "0.1")):
         assert shell.run("--config", "c.yaml", *words).code == 0
+
+
+def test_values_are_read_as_in_specs(shell: Shell) -> None:
+    """Quoted numbers and flags, as a template writes them, give the same settings as plain ones."""
+    text = """\
+run: {{resync: {0}45{0}, dryRun: {0}true{0}}}
+verbose: {0}1{0}
+maxFleetsRolling: {0}2{0}
+waves: [{{match: "", bakeHours: {0}24{0}}}]
+budgets: [{{match: "", maxHourlyCost: {0}40.5{0}}}]
+paid: [{{size: Standard_D2s_v5, region: West{1}Europe, count: {0}20{0}}}]
+hooks: {{drain: {{command: [a], timeoutSeconds:{1}{0}5{0}}}}}
+metrics: {{load: {{file: a.json, average: {0}true{0}, timeoutSeconds: {0}7{0}}}}}
+"""
+    plain, quoted = (
+        shell.run("--config", shell.write("c.yaml", text.format(*marks)), "config", "view")
+        for marks in (("", " "), ('"', "\u00a0"))
+    )
+    assert (plain.code, quoted.code, quoted.out) == (0, 0, plain.out), quoted.err

@@ -41,7 +41,7 @@ def test_view_lists_hooks(shell: Shell) -> None:
         ("{comand: [a]}", "did you mean `command`?"),
         ("{command: [a], pass_env: [A]}", "did you mean `passEnv`?"),
         ("{command: [a], timeoutSeconds: null}", "needs a whole number from 1 to 20"),
-        ("{command: [a], timeoutSeconds: '5'}", "needs a whole number from 1 to 20"),
+        ("{command: [a], timeoutSeconds: five}", "needs a whole number from 1 to 20"),
         ("{command: [a], url: 'https://a.example/canary'}", "cannot be combined with `command`"),
         ("{command: [a], timeoutSeconds: 21}", "needs a whole number from 1 to 20"),
         ("{command: [a], quietSeconds: true}", "needs a whole number from 0 to 3600"),

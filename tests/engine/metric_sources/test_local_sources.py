@@ -139,3 +139,10 @@ def test_cancelled_program_is_killed(tmp_path: Path) -> None:
             return held.read()
 
     assert asyncio.run(story()) == b""
+
+
+def test_members_without_any_number_are_malformed() -> None:
+    """If no VM has a number, the document is named as malformed, unless all are null."""
+    with pytest.raises(MetricError, match="it is malformed"):
+        parse_document(b'{"members": {"a": "1", "b": null}}', NOW, "it", per_member=True)
+    assert parse_document(b'{"members": {"b": null}}', NOW, "it", per_member=True).by_label == {}
