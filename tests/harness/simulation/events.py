@@ -83,9 +83,9 @@ class Events:
             Event.FULL_QUOTA: self._use_up_quota,
             Event.STOP: self._stop,
             Event.DEALLOCATE: partial(self._switch_off, PowerOperation.DEALLOCATE),
-            Event.DRAIN: partial(self._request, Action.DRAIN),
-            Event.REPLACE: partial(self._request, Action.REPLACE),
-            Event.RESTART: partial(self._request, Action.RESTART),
+            Event.DRAIN: partial(self.request, Action.DRAIN),
+            Event.REPLACE: partial(self.request, Action.REPLACE),
+            Event.RESTART: partial(self.request, Action.RESTART),
             Event.PAUSE: partial(command, control.Command.PAUSE),
             Event.UNDO: partial(command, control.Command.UNDO),
             Event.RESTART_ROLLOUT: partial(command, control.Command.RESTART),
@@ -280,13 +280,15 @@ class Events:
         assert fleet is not None
         return observe_context(fleet, observed, Memory(), observed.observed_at)
 
-    def _member(self, ref: ScaleSetRef, context: PlanningContext) -> Member | None:
-        one = self.choose_vm(ref)
-        return next((m for m in context.observed.owned if one and m.name == one.name), None)
+    def _member(self, ref: ScaleSetRef, context: PlanningContext, name: str = "") -> Member | None:
+        if not name and (chosen := self.choose_vm(ref)):
+            name = chosen.name
+        return next((member for member in context.observed.owned if member.name == name), None)
 
-    def _request(self, action: Action, ref: ScaleSetRef) -> bool:
+    def request(self, action: Action, ref: ScaleSetRef, name: str = "") -> bool:
+        """Ask for an action on a VM, by default a random one. Return whether the command accepts that."""
         context = self._context(ref)
-        member = self._member(ref, context)
+        member = self._member(ref, context, name)
         if member is None or (
             action is not Action.REPLACE and power.refusal(context, member, action)
         ):

@@ -6,7 +6,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.tags import FLEET, OWNER, SLOT, owner_mark
-from providers.base import Health
+from controller.spec.values import Action
+from providers.base import Health, PowerOperation
 from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
@@ -95,6 +96,8 @@ class People:
             obstacle = obstacles[ref.name]
             world.events.undo_commands(ref)
             self._repair_vms(ref)
+            if again and obstacle == "DrainStuck":
+                self._give_up_jobs(ref)
             self._undo_mistakes(ref)
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
                 world.events.correct_template(ref)
@@ -150,6 +153,15 @@ class People:
                 region.begin(repaired, Phase.RUNNING, world.now)
             elif vm.health is not Health.HEALTHY:
                 region.store(replace(vm, health=Health.HEALTHY))
+
+    def _give_up_jobs(self, ref: ScaleSetRef) -> None:
+        """Deallocate closed workers whose template never works. The metric will not show them idle."""
+        world, now = self._world, self._world.checker.moment(ref)
+        for name in sorted(now.drained - now.healthy) if world.options.traits.workers else ():
+            if world.events.outcomes_of(version_of(now.vms[name])):
+                edit = ForeignEdit(0, name, operation=PowerOperation.DEALLOCATE)
+                world.actors.edit_vm(now.vms[name], edit)
+                world.events.request(Action.REPLACE, ref, name)
 
     def _restore_owners(self) -> None:
         """Restore lost owner tags, and delete copies of VMs that claim a slot."""

@@ -114,15 +114,20 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
-    if one.fleet.quorum and one.reason in REPLACED and 2 * len(serving) <= one.fleet.replicas:
+    if one.fleet.quorum and one.reason in REPLACED and _lack_majority(one, serving):
         yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
+
+
+def _lack_majority(one: Disruption, voters: set[str]) -> bool:
+    """A spec without replicas has no majority to keep."""
+    return one.fleet.replicas > 0 and 2 * len(voters) <= one.fleet.replicas
 
 
 def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
     """A drain may leave a voter its vote, so a majority must be healthy without it."""
     is_lost = one.fleet.quorum and one.reason in REPLACED and one.action is not Action.DRAIN
     healthy = one.others(None, lambda moment: moment.healthy)
-    if is_lost and 2 * len(healthy) <= one.fleet.replicas:
+    if is_lost and _lack_majority(one, healthy):
         yield f"{one}: only {sorted(healthy)} of {one.fleet.replicas} voters are healthy"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -149,7 +150,9 @@ def large_edits_are_approved(
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
     if fleet.pools[0].autoscale:
         needed = sum(world.workload.need(change.ref, pool.name) for pool in fleet.pools)
-    had = min(needed, *(_in_place(moment) for moment in moments))
+    # Without replicas a migration stops, so the edit removes no old VM.
+    counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
+    had = min(needed, *map(_in_place, counted))
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 

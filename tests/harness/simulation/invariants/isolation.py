@@ -21,7 +21,8 @@ _OWN_SPEC_REASONS = frozenset(
     }
 )
 """Reasons of freezes that are caused by the fleet's own spec."""
-_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied"})
+_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied", "DrainEnded"})
+_CREATIONS = _GROWTH | {"Evicted", "FailedCreate"}
 
 
 def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> None:
@@ -32,8 +33,9 @@ def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> No
     intent = change.intent
     if intent is None or intent.fleet is None:
         return
+    growth = _CREATIONS if change.verb == "create" else _GROWTH
     if intent.fleet.pools[0].autoscale and (
-        change.verb == "putGroup" or set(intent.reasons.values()) <= _GROWTH
+        change.verb == "putGroup" or set(intent.reasons.values()) <= growth
     ):
         return
     observation_received = truth.view(process, change.ref).pass_started_at

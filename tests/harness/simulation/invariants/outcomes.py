@@ -91,6 +91,13 @@ class Situation:
             if version_of(vm) != version_in(pool)
         }
 
+    @cached_property
+    def broken_warm(self) -> set[str]:
+        """The new VMs of a warm pool that a lasting condition keeps from working. The next attempt comes hours later."""
+        lasting, now = self.world.lasting, self.now
+        new = (name for name, role in now.roles.items() if "n" in role and "@" not in role)
+        return {name for name in new if name in lasting.dead or lasting.is_silent(now.vms[name])}
+
     @property
     def lacks_vms(self) -> bool:
         """Whether a member does not work, or a pool has too few."""
@@ -232,8 +239,8 @@ def _unfinished_scaling(it: Situation, pool: Pool) -> Iterator[str]:
         for name, vm in it.now.vms.items()
         if name in it.now.roles and pool_of(it.fleet, vm) is pool and "@" not in it.now.roles[name]
     ]
-    if running := [vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST]:
-        yield f"the warm VMs {running} are not deallocated"
+    if running := {vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST} - it.broken_warm:
+        yield f"the warm VMs {sorted(running)} are not deallocated"
     wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
     is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
     if is_exact and not it.world.lasting.are_in_force and count is not None and len(warm) != wanted:
@@ -362,7 +369,9 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
         is_ready = ready.status is ConditionStatus.TRUE and not is_stalled
         is_ready |= ready.reason in _NEVER_CHANGED
-        is_ready &= it.remains <= {blocked.instance for blocked in report.plan.blocked}
+        is_ready &= it.remains | it.broken_warm <= {
+            blocked.instance for blocked in report.plan.blocked
+        }
         if is_withheld or not is_ready or goes_on(report.plan) or _work_on_others(report.plan, ()):
             return False
     return True
