@@ -5,7 +5,7 @@
     python -m benchmarks.daemon_proof kills [N]     kills the daemon N times while it scales fleets
     python -m benchmarks.daemon_proof pages [S]     effect of ten open status pages, measured for S seconds at a time
 
-Each prints its measurements, and exits with 1 if they miss the targets in docs/concepts/daemon.md.
+Each prints its measurements, and exits with 1 if they miss their targets.
 """
 
 from __future__ import annotations

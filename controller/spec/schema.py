@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from providers.base import Json
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
-SCHEMA_ID = "https://github.com/evenkeel/evenkeel/raw/main/specs/fleet.schema.json"
+SCHEMA_ID = "fleet.schema.json"
+"""Relative to wherever the file is kept, because the schema is published at no address."""
 
 _EXAMPLE: dict[str, Json] = {
     "apiVersion": API_VERSION,

@@ -8,7 +8,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v5
-      - uses: evenkeel/evenkeel/deploy/emulator@main  # pin a commit
+      - uses: OWNER/REPO/deploy/emulator@main  # your copy of Evenkeel; pin a commit
       - run: curl --fail --cacert "$SSL_CERT_FILE" "$AZURE_EMULATOR_URL/evenkeel/clock"
 
   with-a-service:

@@ -44,7 +44,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: Prometheus cannot reach Evenkeel. Fleets are not reconciled while it is down.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelDown.md
+              runbook_url: docs/guides/runbooks.md#evenkeeldown
   - name: production is down while staging is running
     interval: 1m
     input_series:
@@ -58,7 +58,7 @@ tests:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod}
             exp_annotations:
               summary: Prometheus cannot reach Evenkeel. Fleets are not reconciled while it is down.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelDown.md
+              runbook_url: docs/guides/runbooks.md#evenkeeldown
   - name: one of two replicas is down
     interval: 1m
     input_series:
@@ -109,70 +109,70 @@ tests:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod, instance: a}
             exp_annotations:
               summary: Evenkeel makes no changes to any fleet. The status page shows the reason.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelChangesStopped.md
+              runbook_url: docs/guides/runbooks.md#evenkeelchangesstopped
       - alertname: EvenkeelFleetNotHeld
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod, fleet: queue}
             exp_annotations:
               summary: 'Fleet queue is not managed: no process has its lease.'
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelFleetNotHeld.md
+              runbook_url: docs/guides/runbooks.md#evenkeelfleetnotheld
       - alertname: EvenkeelFleetStalled
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod, fleet: web, reason: Locked}
             exp_annotations:
               summary: 'Fleet web needs manual action: Locked.'
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelFleetStalled.md
+              runbook_url: docs/guides/runbooks.md#evenkeelfleetstalled
       - alertname: EvenkeelFleetFrozen
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: ledger, reason: SpecBroken}
             exp_annotations:
               summary: 'Fleet ledger is frozen: SpecBroken.'
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelFleetFrozen.md
+              runbook_url: docs/guides/runbooks.md#evenkeelfleetfrozen
       - alertname: EvenkeelInstancesMissing
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
               summary: Fleet web has had too few running VMs for 30 minutes; 2 are missing.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelInstancesMissing.md
+              runbook_url: docs/guides/runbooks.md#evenkeelinstancesmissing
       - alertname: EvenkeelFleetNotSeen
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
               summary: The last 40 passes of fleet web failed.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelFleetNotSeen.md
+              runbook_url: docs/guides/runbooks.md#evenkeelfleetnotseen
       - alertname: EvenkeelFleetOverdue
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
               summary: The next pass of fleet web is more than 15 minutes late.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelFleetOverdue.md
+              runbook_url: docs/guides/runbooks.md#evenkeelfleetoverdue
       - alertname: EvenkeelThrottled
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod}
             exp_annotations:
               summary: Azure has been throttling requests for 15 minutes. Changes are slow.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelThrottled.md
+              runbook_url: docs/guides/runbooks.md#evenkeelthrottled
       - alertname: EvenkeelSourceBad
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, source: specs}
             exp_annotations:
               summary: Specs from specs cannot be used. Its fleets keep their last accepted specs.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelSourceBad.md
+              runbook_url: docs/guides/runbooks.md#evenkeelsourcebad
       - alertname: EvenkeelMistake
         eval_time: 42m
         exp_alerts:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
               summary: Evenkeel had an internal error in a pass of fleet web, or its safety check rejected the plan.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelMistake.md
+              runbook_url: docs/guides/runbooks.md#evenkeelmistake
   # Azure asks to wait for 20 minutes after each request, so that there are no requests in most minutes.
   - name: a fleet is throttled with a long Retry-After
     interval: 1m
@@ -189,7 +189,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod}
             exp_annotations:
               summary: Azure has been throttling requests for 15 minutes. Changes are slow.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelThrottled.md
+              runbook_url: docs/guides/runbooks.md#evenkeelthrottled
   # Replica a has lost the lease, so it exports only that. Replica b continues with the fleet.
   - name: a fleet is handed over
     interval: 1m
@@ -222,7 +222,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, source: specs}
             exp_annotations:
               summary: Specs from specs cannot be used. Its fleets keep their last accepted specs.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelSourceBad.md
+              runbook_url: docs/guides/runbooks.md#evenkeelsourcebad
   # Panels of the dashboard count a fleet once, although both replicas report it.
   - name: two replicas report the same fleet
     interval: 1m
@@ -262,7 +262,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
               summary: The rollout of fleet web has failed and is rolled back.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelRolledBack.md
+              runbook_url: docs/guides/runbooks.md#evenkeelrolledback
       - {alertname: EvenkeelRolloutPaused, eval_time: 239m, exp_alerts: []}
       - alertname: EvenkeelRolloutPaused
         eval_time: 241m
@@ -270,7 +270,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: mail}
             exp_annotations:
               summary: The rollout of fleet mail has been paused for four hours.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelRolloutPaused.md
+              runbook_url: docs/guides/runbooks.md#evenkeelrolloutpaused
       - {alertname: EvenkeelRolloutStuck, eval_time: 9m, exp_alerts: []}
       - alertname: EvenkeelRolloutStuck
         eval_time: 11m
@@ -278,7 +278,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: queue}
             exp_annotations:
               summary: The rollout of fleet queue does not continue without a person.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelRolloutStuck.md
+              runbook_url: docs/guides/runbooks.md#evenkeelrolloutstuck
       - {alertname: EvenkeelDrainStuck, eval_time: 9m, exp_alerts: []}
       - alertname: EvenkeelDrainStuck
         eval_time: 11m
@@ -286,7 +286,7 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: db}
             exp_annotations:
               summary: A drain in fleet db does not end.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelDrainStuck.md
+              runbook_url: docs/guides/runbooks.md#evenkeeldrainstuck
   - name: a metric that stays missing, beside one that is missing after a restart
     interval: 1m
     input_series:
@@ -300,4 +300,4 @@ tests:
           - exp_labels: {severity: warning, job: evenkeel, namespace: prod, fleet: web, metric: cpu}
             exp_annotations:
               summary: Metric cpu of fleet web is missing, so the fleet does not follow it.
-              runbook_url: https://github.com/evenkeel/evenkeel/blob/main/docs/guides/runbooks/EvenkeelMetricMissing.md
+              runbook_url: docs/guides/runbooks.md#evenkeelmetricmissing

@@ -1,4 +1,4 @@
-"""The instructions of docs/guides/backup.md: a daemon is copied while it runs, and continues on another host."""
+"""The instructions of docs/guides/deploy.md: a daemon is copied while it runs, and continues on another host."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-PAGE = ROOT / "docs" / "guides/backup.md"
+PAGE = ROOT / "docs" / "guides/deploy.md"
 
 
 def installed(root: Path) -> BareSystem:
     """Install the service as docs/guides/deploy.md says, without starting it."""
     system = BareSystem.create(root)
-    system.run(blocks(ROOT / "docs" / "guides/deploy.md", "systemd")[0])
+    system.run(blocks(PAGE, "systemd")[0])
     return system
 
 

@@ -28,7 +28,7 @@ def test_own_overlay_replaces_all_placeholders(tmp_path: Path) -> None:
     shell.write(
         "kustomization.yaml",
         re.sub(
-            r"https://github.com/\S+?//(\S+)\?ref=\w+",
+            r"https://git.example.com/\S+?//(\S+)\?ref=\w+",
             rf"{os.path.relpath(ROOT, tmp_path)}/\1",
             text,
         ),

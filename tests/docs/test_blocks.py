@@ -37,11 +37,8 @@ CLIENT_LANGUAGES = ["python", "python", "javascript", "hcl", "go", "csharp"]
 RUN_ELSEWHERE = {RUNS, PRINTS, PASTED}
 SHELLS = ("sh", "bash", "console")
 READY = {"url", "caFile", "subscription", "tenant", "location"}
-DIAGRAMS = (
-    "docs/development/architecture.md",
-    "docs/concepts/threat-model.md",
-)
-"""Pages with one diagram, which cannot be run. Another test compares the first with the code."""
+DIAGRAMS = ("docs/development/architecture.md",)
+"""Pages with one diagram, which cannot be run. Another test compares it with the code."""
 
 
 def title(block: Block) -> str:

@@ -63,11 +63,12 @@ def test_unhealthy_phases_are_named() -> None:
 
 
 def test_every_tag_is_listed() -> None:
-    """The table of tags has all tags of the code, and no other."""
+    """The tables of tags have all tags of the code, and no other."""
     known = {
         value for value in vars(tags).values() if re.fullmatch(r"evenkeel-\w[\w-]*", str(value))
     }
-    assert set(table("reference/tags.md", "Tags")) == known
+    listed = [cells[0].strip("`") for cells in rows((DOCS / "reference/tags.md").read_text())]
+    assert sorted(listed) == sorted(known)
 
 
 def test_delays_after_failures() -> None:
@@ -105,7 +106,7 @@ def test_size_limits_are_true() -> None:
     documents, mebibyte = encodings.MAX_DOCUMENT_BYTES, 1024 * 1024
     assert text_limits.MAX_BYTES == scenario_file.MAX_BYTES == 256 * 1024
     assert {
-        name: cells[0] for name, cells in table("concepts/overview.md", "Size limits").items()
+        name: cells[0] for name, cells in table("reference/formats.md", "Size limits").items()
     } == {
         "configuration file, scenario": "256 KiB",
         "observation, saved plan, file of the simulated region": f"{documents // mebibyte} MiB",

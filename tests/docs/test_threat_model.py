@@ -11,18 +11,9 @@ PROOFS = proofs("threat_model_proofs.tsv")
 
 
 def protections() -> list[str]:
-    """The protections in the tables of the page. Semicolons separate several in one cell."""
-    found: list[str] = []
-    column = None
-    for line in (DOCS / "concepts/threat-model.md").read_text().splitlines():
-        cells = [cell.strip() for cell in line.strip("|").split("|")]
-        if not line.startswith("|"):
-            column = None
-        elif "protection" in cells:
-            column = cells.index("protection")
-        elif column is not None and set(cells[column]) != {"-"}:
-            found += cells[column].split("; ")
-    return found
+    """The items of the page's bulleted lists, each as one line."""
+    text = (DOCS / "concepts/threat-model.md").read_text().replace("\n  ", " ")
+    return [line.removeprefix("- ") for line in text.splitlines() if line.startswith("- ")]
 
 
 def test_each_protection_has_tests() -> None:

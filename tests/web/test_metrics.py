@@ -215,11 +215,11 @@ def test_expressions_use_existing_metrics(expression: str) -> None:
 
 
 def test_alerts_have_runbooks() -> None:
-    """Each alert links to a runbook with its name as the title."""
+    """Each alert names its section of the runbooks, and each section has an alert."""
     [alerts] = documents(ALERTS)
     rules = [rule for group in alerts["groups"] for rule in group["rules"]]
-    assert rules
-    for rule in rules:
-        url = rule["annotations"]["runbook_url"]
-        page = ROOT / url[url.index("docs/") :]
-        assert page.read_text(encoding="utf-8").startswith(f"# {rule['alert']}\n")
+    page = "docs/guides/runbooks.md"
+    sections = re.findall(r"^## (.*)$", (ROOT / page).read_text(encoding="utf-8"), re.MULTILINE)
+    assert {rule["alert"]: rule["annotations"]["runbook_url"] for rule in rules} == {
+        name: f"{page}#{name.lower()}" for name in sections
+    }

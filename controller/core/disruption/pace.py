@@ -6,6 +6,7 @@ first pass, so that single passes, as from cron, can measure a grace period, and
 ``~41:hu2w1`` do the same for a VM whose availability is unknown. Entries such as ``^2:hu2w1`` say
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
+``%41:hu2w1`` is like ``?``, for an unhealthy VM that also shows a failed operation or extension.
 The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM.
 """
 

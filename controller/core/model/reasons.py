@@ -46,7 +46,7 @@ class Reason(StrEnum):
     UNHEALTHY = "Unhealthy"
     """The VM is unhealthy, and the spec has ``repair``."""
     STOPPED = "Stopped"
-    """The VM is stopped, and ``repair`` includes such VMs."""
+    """The VM has shut down, and ``repair`` starts it once."""
     FAILED = "Failed"
     """The VM has failed with the template of a rollout."""
     OPERATION = "Operation"
