@@ -226,6 +226,7 @@ class Instance:
         unique_id: Azure's ``vmId`` in lower case, by which eviction notices name it. Only Spot VMs need one.
         is_brief: Whether only its power and provisioning state are shown, not health, extension states, patches and maintenance.
         last_patches: The result of the last installation of updates; None if there was none, or one is in progress.
+        host_name: Its computer name, unless ``document`` has it; None if unknown.
     """
 
     name: str
@@ -252,6 +253,7 @@ class Instance:
     unique_id: str | None = field(default=None, repr=False, compare=False)
     is_brief: bool = field(default=False, repr=False, compare=False)
     last_patches: PatchResult | None = None
+    host_name: str | None = field(default=None, repr=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,11 +17,12 @@ from controller.formats.documents.fleet_document import condition_entry, fleet_d
 from controller.formats.text import time_text
 from controller.formats.views.fleet_view import (
     NOT_SEEN,
+    FleetFacts,
     FleetView,
     fleet_facts,
     instance_documents,
 )
-from controller.formats.views.instance_facts import InstanceTotals, totals_of
+from controller.formats.views.instance_facts import Endpoints, totals_of
 from controller.formats.views.missing_fleets import missing_sentences
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.web.encoding import send
@@ -50,7 +51,7 @@ SPECS_NOT_READ = "the specs have not been read yet"
 FLEET_FIELDS = ("name", "status", "location", "exists")
 INSTANCE_FIELDS = (
     *("name", "state", "health", "zone", "faultDomain", "size", "priority", "pool"),
-    *("owned", "updated", "deletable"),
+    *("owned", "updated", "deletable", "ready", "address", "hostName", "imageVersion"),
 )
 """The keys of items that ``fieldSelector`` can name."""
 
@@ -192,26 +193,22 @@ def _instance_texts(state: FleetState) -> Items:
     report = state.last_plan_report
     if report is None:
         return []
-    names, packed = report.memo.get("instances", render, (state.accepted_spec.fleet, state.label))
+    names, packed = report.memo.get(
+        "instances", render, (state.accepted_spec.fleet, state.label, state.addresses)
+    )
     return list(zip(names, zlib.decompress(packed).splitlines(), strict=True))
 
 
 def fleet_item(state: FleetState, *, is_behind: bool = False) -> _Object:
     """Return a fleet as ``get fleets`` prints it, with its conditions and the daemon's status."""
-    fleet_view, fleet = fleet_view_of(state), state.accepted_spec.fleet
-    line: _Object = (
-        {
-            "name": state.name,
-            "status": NOT_SEEN,
-            **({"labels": dict(fleet.labels)} if fleet else {}),
-        }
-        if fleet_view is None
-        else {**fleet_facts(fleet_view, _totals(state, fleet_view)).document(), "name": state.name}
-    )
+    facts, fleet = facts_in(state), state.accepted_spec.fleet
+    labels: _Object = {"labels": dict(fleet.labels)} if fleet else {}
+    line = facts.document() if facts else {"name": state.name, "status": NOT_SEEN, **labels}
     # A frozen fleet may match its last valid spec, but "Ready" would hide that changes are stopped.
     frozen: _Object = {} if state.accepted_spec.freeze is None else {"status": "Frozen"}
     return {
         **line,
+        "name": state.name,
         **frozen,
         **({} if state.label == state.name else {"label": state.label}),
         "scaleSet": state.key,
@@ -220,9 +217,13 @@ def fleet_item(state: FleetState, *, is_behind: bool = False) -> _Object:
     }
 
 
-def _totals(state: FleetState, fleet_view: FleetView) -> InstanceTotals | None:
-    report, count = state.last_plan_report, partial(totals_of, fleet_view.observed_fleet)
-    return report.memo.get("totals", count, state.accepted_spec.fleet) if report else None
+def facts_in(state: FleetState) -> FleetFacts | None:
+    """Return the numbers of a fleet; None without an observation. Its VMs are counted once for each."""
+    fleet_view, report = fleet_view_of(state), state.last_plan_report
+    if fleet_view is None or report is None:
+        return None
+    count = partial(totals_of, fleet_view.observed_fleet)
+    return fleet_facts(fleet_view, report.memo.get("totals", count, state.accepted_spec.fleet))
 
 
 def fleet_details(state: FleetState, view: StateSnapshot, *, is_behind: bool = False) -> _Object:
@@ -259,6 +260,7 @@ def fleet_view_of(state: FleetState) -> FleetView | None:
         state.condition_history,
         decisions=report.decisions,
         forecast=report.memory.scaling.forecast,
+        endpoints=Endpoints(state.addresses),
     )
 
 

@@ -6,19 +6,26 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
+from controller.core.autoscale.events import override_text
+from controller.core.model.phrases import of_pool
+from controller.core.protection import suspension
 from controller.formats.views.observed_fleet import ObservedFleet
+from controller.formats.views.phrases import moment
 from controller.formats.views.rollout_picture import rollout_pictures
+from controller.web.api import facts_in, fleet_view_of
 from controller.web.fleet_health import HealthLevel, accepted_in, health_of
 from controller.web.svg import draw
 from controller.web.zone_cells import lanes_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from controller.core.model.steps import Plan
     from controller.core.status.status import Status
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.engine.pass_report import PassReport
+    from controller.formats.views.fleet_view import FleetFacts
     from controller.formats.views.rollout_picture import RolloutPicture
     from controller.web.fleet_health import FleetHealth
     from controller.web.other_replicas import Elsewhere
@@ -90,6 +97,30 @@ class FleetCard:
     def status(self) -> Status | None:
         """VM counts and SLA as last observed."""
         return self.last_plan_report.status if self.last_plan_report else None
+
+    @property
+    def facts(self) -> FleetFacts | None:
+        """Its numbers as last observed."""
+        return facts_in(self.state)
+
+    def interventions(self, now: datetime) -> list[str]:
+        """Return the pause, suspensions and overrides that are in force, unless the health names them."""
+        view = fleet_view_of(self.state)
+        fleet = view.observed_fleet.fleet if view else self.state.accepted_spec.fleet
+        if fleet is None:
+            return []
+        suspended = (one for one in fleet.suspensions if one.until > now)
+        overrides = ((one.pool, one.state.override) for one in (view.scaling if view else ()))
+        found = [
+            suspension.describe_pause(fleet),
+            *(f"{suspension.describe(one)}, until {moment(one.until)}" for one in suspended),
+            *(
+                of_pool(pool, f"override: {override_text(one)}")
+                for pool, one in overrides
+                if one and one.until > now
+            ),
+        ]
+        return [text for text in found if text not in self.health.message]
 
     @property
     def scale_set(self) -> str:

@@ -12,6 +12,7 @@ from urllib.parse import quote
 
 from jinja2 import DictLoader, Environment, StrictUndefined
 
+from controller.core.model.conditions import ACTIVE, ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.rollout import rollout_notes
@@ -19,27 +20,27 @@ from controller.engine.execute.outcome import Verb
 from controller.formats.redact import redact_text
 from controller.formats.text import whole_seconds
 from controller.formats.views import deletion_facts, problem_facts
-from controller.formats.views.age import age, human_duration
+from controller.formats.views.age import UNKNOWN, age, human_duration
 from controller.formats.views.disruption_rows import change_sentences
 from controller.formats.views.error_explanations import explain_failure
 from controller.formats.views.instance_facts import (
     deletable_words,
-    instances_of,
     replacement_words,
 )
-from controller.formats.views.phrases import UNMANAGED, place_of
+from controller.formats.views.phrases import NONE, UNMANAGED, place_of
 from controller.formats.views.plan_rows import (
     PlanView,
     blocked_sentences,
-    has_later_changes,
     rows_of,
     spread_sentence,
 )
 from controller.formats.views.rollout_picture import LOOKS
+from controller.formats.views.tables import cells
 from controller.web import svg
 from controller.web import wave_page as waves_page
 from controller.web.action_offers import Offers
 from controller.web.api import fleet_view_of
+from controller.web.event_lines import event_lines
 from controller.web.event_rows import with_rows
 from controller.web.fleet_cards import card_of, fleet_rows, headline, observed_fleet_of
 from controller.web.fleet_health import SYMBOLS
@@ -57,7 +58,6 @@ if TYPE_CHECKING:
     from controller.core.model.conditions import Condition
     from controller.core.model.steps import Plan
     from controller.core.model.waves import Policy
-    from controller.core.status.event_log import LoggedEvent
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
     from controller.formats.views.disruption_rows import DisruptionRow
     from controller.formats.views.instance_facts import InstanceFacts
@@ -65,8 +65,19 @@ if TYPE_CHECKING:
     from controller.web.fleet_cards import FleetCard
     from controller.web.other_replicas import Elsewhere
 
-MAX_EVENTS, MAX_EVENTS_ON_INDEX = 50, 15
-"""Events shown on the page of a fleet or VM, and on the start page."""
+MAX_EVENTS_ON_INDEX = 15
+
+COLUMNS = {
+    "STATE": "State",
+    "ZONE/FD": "Zone/FD",
+    "SIZE": "Size",
+    "PRIORITY": "Priority",
+    "ADDRESS": "Address",
+    "IMAGE": "Image",
+    "LOCK": "Lock",
+    "AGE": "Age",
+}
+"""The columns of ``get vms -o wide`` that the page of a fleet has, with their labels there."""
 
 MAX_PROBLEM_LINKS = 8
 """Fleets linked below the heading. More would push the cards off the screen."""
@@ -75,6 +86,8 @@ PIXELS_PER_REM = 16
 """Drawings are sized in rem, so that they grow with the text on large screens."""
 
 _SET_VERBS = frozenset({Verb.ENSURE_SET, Verb.MARK, Verb.DELETE_SET})
+_IN_HEALTH = frozenset({"Ready", "Reconciling", "Stalled", "SpecValid", "Frozen", "NeedsAttention"})
+"""Conditions from which the status and the message of a fleet are made."""
 _HARMLESS = "\n\t\N{ZERO WIDTH JOINER}\N{ZERO WIDTH NON-JOINER}"
 """Line ends are shown as blanks. Joiners are part of emoji and of Persian and Indian words."""
 _DIRECTION_MARKS = "\u2066\u2067\u2068\u202a\u202b\u202d\u202e"
@@ -123,6 +136,7 @@ class Pages:
             rem=lambda units, scale: f"{units * scale / PIXELS_PER_REM:.4g}rem",
             sentence=lambda text: f"{text[0].upper()}{text[1:].removesuffix('.')}.",
         )
+        environment.tests["blank"] = lambda cell: cell in {NONE, UNKNOWN}
         environment.globals.update(
             age=age,
             duration=human_duration,
@@ -131,7 +145,6 @@ class Pages:
             cell_labels=LABELS,
             pace=self._pace,
             offers=self._offers,
-            deletable=deletable,
             state_words=problem_facts.state_words,
             cause_words=problem_facts.cause_words,
             deletion_summary=deletion_facts.summary,
@@ -175,7 +188,7 @@ class Pages:
             kinds=[kind for kind in CellKind if any(kind in card.kinds for card in cards)],
             problems=problems[:MAX_PROBLEM_LINKS],
             more_problems=len(problems[MAX_PROBLEM_LINKS:]),
-            events=_newest(events, MAX_EVENTS_ON_INDEX),
+            events=event_lines(view, events, MAX_EVENTS_ON_INDEX),
             all_events=len(events),
             change=waves_page.summary(view, now, elsewhere),
             missing=elsewhere.gaps,
@@ -196,10 +209,14 @@ class Pages:
         """Return the page of a fleet; ``query`` filters its VMs. Raises ``NoSuchPageError``."""
         card = self._find(view, name)
         plan, observed_fleet = card.plan, observed_fleet_of(card.state)
-        instances = instances_of(observed_fleet, card.plan) if observed_fleet else ()
         shown = PlanView(plan, observed_fleet) if plan else None
         rows = rows_of(shown) if shown else ()
         message, fleet_view = card.health.message, fleet_view_of(card.state)
+        instances = _vm_rows(fleet_view.instances if fleet_view else (), now)
+        planned = [row for row in rows if not _is_accepted(row, card)]
+        accepted = [row for row in rows if _is_accepted(row, card)]
+        work = _other_work(shown) if shown else []
+        counts = {"planned": len(planned), "requested": len(accepted), "to work on": len(work)}
         return self._render(
             "fleet.html",
             view,
@@ -208,21 +225,21 @@ class Pages:
             title=f"{card.label}: {card.health.status}",
             card=card,
             kinds=kinds_in(card.lanes),
-            planned=[row for row in rows if not _is_accepted(row, card)],
-            continues=plan is not None and has_later_changes(plan),
-            accepted=[row for row in rows if _is_accepted(row, card)],
-            blocked=_unless_shown(blocked_sentences(plan), message) if plan else [],
+            planned=planned,
+            accepted=accepted,
+            changes=", ".join(f"{count} {words}" for words, count in counts.items() if count),
+            troubles=_troubles(card),
             notes=_unless_shown(_notes(shown), message) if shown else [],
-            work=_other_work(shown) if shown else [],
+            work=work,
             looks=LOOKS,
             is_pictured=plan is not None and _is_pictured(plan, message),
-            errors=_unless_shown(card.report.error_messages, message) if card.report else [],
             spread=spread_sentence(plan.spread) if plan else "",
             conditions=[(one, _is_shown(one, card)) for one in card.state.conditions],
             query=query,
             total=len(instances),
-            instances=[one for one in instances if _instance_matches(one, query)],
-            events=_newest(view.log.of(card.state.label)),
+            columns=COLUMNS,
+            instances=[row for row in instances if matches(query, [row[2]])],
+            events=event_lines(view, view.log.of(card.state.label)),
             **section_values(fleet_view.scaling if fleet_view else (), card.state.scaling, now),
         )
 
@@ -235,19 +252,22 @@ class Pages:
         deletions: Sequence[Deletion] = (),
     ) -> str:
         """Return the page of a VM, also of a deleted one. Raises ``NoSuchPageError``."""
-        try:
-            return self._instance(view, now, name, instance, deletions)
-        except NoSuchPageError:
-            if not deletions:
-                raise
         state = view.fleet(name)
         label = state.label if state else name
+        own = (one for one in view.log.of(label) if one.event.subject.lower() == instance.lower())
+        events = event_lines(view, own)
+        try:
+            return self._instance(view, now, name, instance, deletions=deletions, events=events)
+        except NoSuchPageError:
+            if not (deletions or events):
+                raise
         return self._render(
             "deleted.html",
             view,
             now,
             root="../../",
-            title=deletions[0].instance,
+            title=deletions[0].instance if deletions else events[0].logged.event.subject,
+            events=events,
             label=label,
             path=quote(label, safe=""),
             has_spec=state is not None,
@@ -260,17 +280,18 @@ class Pages:
         now: datetime,
         name: str,
         instance: str,
-        deletions: Sequence[Deletion],
+        **history: object,
     ) -> str:
         card = self._find(view, name)
         observed_fleet = observed_fleet_of(card.state)
         wanted = instance.lower()
-        known = instances_of(observed_fleet, card.plan) if observed_fleet else ()
+        fleet_view = fleet_view_of(card.state)
+        known = fleet_view.instances if fleet_view else ()
         facts = next((one for one in known if one.name.lower() == wanted), None)
         rows = rows_of(PlanView(card.plan, observed_fleet)) if card.plan else ()
         row = next((one for one in rows if one.name.lower() == wanted), None)
         if facts is None and row is None:
-            raise NoSuchPageError(f"fleet {card.label} has no instance {instance}")
+            raise NoSuchPageError(f"fleet {card.label} has no VM {instance}")
         shown = facts.name if facts else instance
         problems = card.status.problems if card.status else ()
         return self._render(
@@ -282,16 +303,14 @@ class Pages:
             card=card,
             name=shown,
             facts=facts,
+            cells=cells("instances", facts.document(), now) if facts else {},
             row=row,
             accepted=row is not None and _is_accepted(row, card),
             replacement=replacement_words(card.plan, facts) if card.plan else "",
             rule=deletable_words(facts) if facts else "",
             failure=_failure(facts),
             problem=next((one for one in problems if one.instance == shown), None),
-            deletions=deletions,
-            events=_newest(
-                one for one in view.log.of(card.state.label) if one.event.subject == shown
-            ),
+            **history,
         )
 
     def missing(
@@ -384,14 +403,33 @@ def _is_shown(condition: Condition, card: FleetCard) -> bool:
     return frozen or condition.message in card.health.message
 
 
-def _instance_matches(one: InstanceFacts, query: str) -> bool:
-    """Return whether a VM's row matches, by the same rule as the script of the page."""
-    place = place_of(one.zone, one.fault_domain)
-    return matches(query, (one.name, place, one.size, one.priority, one.state, deletable(one)))
+def _troubles(card: FleetCard) -> list[str]:
+    """Return blocked changes, errors and conditions that are not fine, unless the top of the page has them already."""
+    found = [
+        *(blocked_sentences(card.plan) if card.plan else ()),
+        *(card.report.error_messages if card.report else ()),
+    ]
+    said = " ".join([card.health.message, *found])
+    for one in card.state.conditions:
+        is_fine_if_true = one.type in {"SpreadSatisfied", ACTIVE}
+        is_bad = one.status is (ConditionStatus.FALSE if is_fine_if_true else ConditionStatus.TRUE)
+        if is_bad and one.type not in _IN_HEALTH and one.message.partition(" (and ")[0] not in said:
+            found.append(f"{one.type}: {one.message}")
+    return _unless_shown(found, card.health.message)
 
 
-def _newest(events: Iterable[LoggedEvent], limit: int = MAX_EVENTS) -> tuple[LoggedEvent, ...]:
-    return tuple(sorted(events, key=lambda one: one.last, reverse=True)[:limit])
+def _vm_rows(
+    instances: Iterable[InstanceFacts], now: datetime
+) -> list[tuple[InstanceFacts, dict[str, str], str]]:
+    """Return each VM with its cells and the text that a search looks at, those that are not ready first."""
+    rows = []
+    for one in sorted(instances, key=lambda one: one.ready or one.warm or not one.owned):
+        found = cells("instances", one.document(), now)
+        place = place_of(one.zone, one.fault_domain)
+        words = (one.name, place, one.size, one.priority, found["STATE"], deletable(one))
+        known = filter(None, (*words, one.address, one.host_name, one.image_version))
+        rows.append((one, found, " ".join(dict.fromkeys(known))))
+    return rows
 
 
 def _failure(facts: InstanceFacts | None) -> tuple[str, ...]:

@@ -38,8 +38,8 @@ class CellKind(StrEnum):
 
 
 LABELS: Mapping[CellKind, str] = {
-    CellKind.REGULAR: "Regular, running",
-    CellKind.SPOT: "Spot, running",
+    CellKind.REGULAR: "Regular",
+    CellKind.SPOT: "Spot",
     CellKind.LOCKED: "locked",
     CellKind.HELD: "held or protected",
     CellKind.NOT_READY: "failed, stopped or unhealthy",
@@ -80,7 +80,7 @@ class Lane:
 
     @property
     def description(self) -> str:
-        """Text for screen readers, such as ``zone 1: 2 Regular, running; 1 locked``."""
+        """Text for screen readers, such as ``zone 1: 2 Regular; 1 locked``."""
         counts = Counter(cell.kind for cell in self.cells)
         parts = "; ".join(f"{counts[kind]} {LABELS[kind]}" for kind in CellKind if counts[kind])
         return f"{self.label}: {parts or 'empty'}"

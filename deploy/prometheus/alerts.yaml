@@ -49,7 +49,7 @@ groups:
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: 'Fleet {{ $labels.fleet }} has had too few running VMs for 30 minutes; {{ $value }} are missing.'
+          summary: 'Fleet {{ $labels.fleet }} has had too few ready VMs for 30 minutes; {{ $value }} are missing.'
           runbook_url: docs/guides/runbooks.md#evenkeelinstancesmissing
       - alert: EvenkeelRolledBack
         expr: max by (job, namespace, fleet) (evenkeel_rollout_state{state="RolledBack", cause!=""}) == 1

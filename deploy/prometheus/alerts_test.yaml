@@ -136,7 +136,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: evenkeel, namespace: prod, fleet: web}
             exp_annotations:
-              summary: Fleet web has had too few running VMs for 30 minutes; 2 are missing.
+              summary: Fleet web has had too few ready VMs for 30 minutes; 2 are missing.
               runbook_url: docs/guides/runbooks.md#evenkeelinstancesmissing
       - alertname: EvenkeelFleetNotSeen
         eval_time: 40m

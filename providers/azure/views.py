@@ -227,6 +227,7 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
     fault_domain, tags = view.platform_fault_domain, vm.tags or {}
     all_ids, owned_ids = _resources(model)
     document, image_version = document_and_image_version(model)
+    host_name = model.os_profile.computer_name if model.os_profile else None
     maintenance, patches = view.maintenance_redeploy_status, view.patch_status
     installation = patches.last_patch_installation_summary if patches else None
     # In the order of the fields: with keywords, this call takes twice as long.
@@ -257,6 +258,7 @@ def instance_of(vm: Vm, reasons: Mapping[str, Failure] | None = None) -> Instanc
         model.vm_id.lower() if priority is _SPOT and model.vm_id else None,
         view.is_brief,
         patch_result(installation) if installation else None,
+        vm.name if host_name == vm.name else host_name,  # one object for both
     )
 
 

@@ -153,11 +153,12 @@ class Windows(_Part, frozen=True, gc=False):
 
 
 class OsProfile(_Part, frozen=True, gc=False):
-    """``osProfile``, without the computer name, which differs for each VM."""
+    """``osProfile``. The computer name differs for each VM, so it is not part of the shared document."""
 
     admin_username: str | None = None
     linux_configuration: Linux | None = None
     windows_configuration: Windows | None = None
+    computer_name: str | None = None
 
 
 class Uefi(_Part, frozen=True, gc=False):

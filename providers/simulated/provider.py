@@ -10,6 +10,7 @@ from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
 from providers.images import ImageKind, parse_image
 from providers.simulated import old_sets, slot_resources
+from providers.simulated.addresses import names_by_address
 from providers.simulated.companion_provider import SimulatedCompanions
 from providers.simulated.world import images, instances, metrics
 from providers.simulated.world.scenario import Call
@@ -123,6 +124,11 @@ class SimulatedProvider(SimulatedCompanions):
     async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Set admin states in a backend pool."""
         self._call(Call.TRAFFIC, change.names, lambda: self.region.change_traffic(ref, change))
+
+    async def addresses(self, group_id: str, location: str) -> Mapping[str, str]:
+        """Return the names of the VMs in a resource group by their addresses. No fault applies."""
+        del location
+        return names_by_address(self.region.world, group_id)
 
     async def image_exists(self, ref: ScaleSetRef, image: Document) -> bool | None:
         """Whether instances can be created from an ARM ``imageReference``; None if the call fails."""

@@ -303,11 +303,11 @@ def test_large_fleet_fits_the_screen(chromium: Chromium) -> None:
             assert len(boxes) == 3
             assert all(box and box["height"] < 400 for box in boxes)
             assert await page.locator(".lane svg").first.get_attribute("aria-label") == (
-                "zone 1: 214 Regular, running; 120 Spot, running"
+                "zone 1: 214 Regular; 120 Spot"
             )
             await page.goto(f"{address}/fleets/huge")
             assert await page.locator(".cells").first.is_hidden()
-            await page.click("summary")
+            await page.click("#each summary")
             assert await page.locator(".cells a").count() == 1000
 
     chromium.run(check())

@@ -94,7 +94,7 @@ def test_freeze_is_explained_once() -> None:
     """A frozen fleet shows the detail of its freeze, which includes the remedy, only at the top of its page."""
     setup = mixed_fleets()
     page = PAGES.fleet(setup.store.view(), NOW, "ledger")
-    top, _, conditions = page.partition("<h2>Conditions</h2>")
+    top, conditions = page.partition("<h2>Events")[0], page.partition('id="conditions"')[2]
     assert top.count("The fleet is frozen until this is fixed") == 1
     assert "unknown field" not in conditions.partition("</table>")[0]
 
@@ -245,7 +245,7 @@ def test_backticks_are_code(detail: str, html: str) -> None:
 
 
 def test_accepted_creations_are_in_progress() -> None:
-    """A creation that Azure has accepted is shown as being created, and not counted as running."""
+    """A creation that Azure has accepted is shown as being created, and not counted as ready."""
     setup = ready_fleets("web")
     setup.run_pass(named_fleet("web", 5), dry_run=False)
     card = card_of(setup.store.view().fleets[0])
@@ -254,8 +254,8 @@ def test_accepted_creations_are_in_progress() -> None:
     assert kinds.count(CellKind.NEW_REGULAR) == 2
     assert CellKind.TO_CREATE not in kinds
     page = PAGES.fleet(setup.store.view(), NOW, "web")
-    assert "<b>3</b> of <b>5</b> running" in page
-    planned, _, accepted = page.partition("<h3>Changes in the last pass</h3>")
+    assert "<b>3</b> of <b>5</b> ready" in page
+    planned, _, accepted = page.partition("<h2>Changes in the last pass</h2>")
     assert '<ul class="plan">' not in planned
     assert accepted.count(">ScaleOut<") == 2
 
@@ -303,7 +303,7 @@ def test_fleet_page_has_two_addresses() -> None:
     assert PAGES.fleet(view, NOW, key_of(named_fleet("web"))) == by_name
     with pytest.raises(NoSuchPageError, match="fleet other not found"):
         PAGES.fleet(view, NOW, "other")
-    with pytest.raises(NoSuchPageError, match="fleet web has no instance web-999999"):
+    with pytest.raises(NoSuchPageError, match="fleet web has no VM web-999999"):
         PAGES.instance(view, NOW, "web", "web-999999")
 
 

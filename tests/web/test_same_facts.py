@@ -194,7 +194,7 @@ def test_drained_vm_is_out_of_service() -> None:
     ]
     assert json_plan(life)["hookCalls"][0]["instance"] == "web-000001"
     page = page_of(life)
-    assert "1 of 3 serving with the new template" in page
+    assert "1 of 3 up to date" in page
     assert "1 new, serving↓ 1 draining or out of service○ 2 old" in page
     assert "Step 1: 1 VM · now (bake 5 min)" in page
 
@@ -263,7 +263,7 @@ def test_l53_outputs_after_a_rollback() -> None:
     for text in texts:
         assert text.count("because new VMs failed") == 1
         assert "matches its spec" not in text
-    assert "Rolled back: new VMs failed3 of 3 serving with the earlier template" in page_of(life)
+    assert "Rolled back: new VMs failed3 of 3 on the earlier template" in page_of(life)
     assert fleet_facts(life.view).updated == 0
     assert Counter(kind for kind, _, _ in life.events)["RolledBack"] == 1
     labels = {"fleet": "web", "pool": "", "state": "RolledBack", "cause": "Failed"}

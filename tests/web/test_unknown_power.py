@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from controller.cli.output import get_tables
 from controller.cli.output.describe_text import describe_text
 from controller.cli.output.explain_text import explain_instance_text
+from controller.formats.views import tables
 from controller.web.api import instance_items
 from providers.simulated.world.scenario import ZoneOutage
 from tests.web.lifecycle_setup import Lifecycle
@@ -29,5 +29,5 @@ def test_vm_in_a_failed_zone() -> None:
     assert re.search(rf"{lost['name']} .* Unknown ", text)
     assert re.findall(r"zone (\d)  R", text) == ["1", "3"]
     assert ", Unknown, " in explain_instance_text(life.view, lost["name"], WIDE)
-    rows = get_tables.table("instances", items, life.region.clock.now)
+    rows = tables.table("instances", items, life.region.clock.now)
     assert [row[0] for row in rows if "Unknown" in row] == [lost["name"]]

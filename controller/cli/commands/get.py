@@ -157,7 +157,11 @@ def command(  # noqa: PLR0913 -- one for each option
     if types and kind != "events":
         raise click.UsageError("--types needs the kind events")
     ports = kind == "instances" and (ports or form.word == "wide")
-    request = ViewRequest(kind, names, paths, source, server, selector, types, trail, ports)
+    is_brief = form.word in {"text", "name"} and query is None and sort_by is None
+    addresses = kind == "instances" and not is_brief
+    request = ViewRequest(
+        kind, names, paths, source, server, selector, types, trail, ports, addresses
+    )
     printing = PrintOptions(form, not no_headers, sort_by, query)
     if watch:
         return watch_fleets(request, printing, printer, interval)

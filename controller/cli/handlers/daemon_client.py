@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from http.client import HTTPResponse
 
-    from controller.cli.output.get_tables import Item
     from controller.cli.output.printer import Printer
+    from controller.formats.views.tables import Item
 
 TIMEOUT_SECONDS = 10.0
 MAX_RESPONSE_BYTES = 256 * 1024 * 1024

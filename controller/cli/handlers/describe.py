@@ -38,7 +38,9 @@ def describe(  # noqa: PLR0913 -- one for each option
     if server is not None:
         print_document(Server(server, printer).fleet(name), printing, printer)
         return 0
-    gathered = observe_fleets(paths, source, printer, names=(name,), trail=trail)
+    gathered = observe_fleets(
+        paths, source, printer, names=(name,), trail=trail, addresses=not as_text
+    )
     for fleet_view in gathered.fleet_views:
         if as_text:
             printer.data(describe_text(fleet_view, printer.out))

@@ -14,7 +14,6 @@ from controller.cli.output.audit_text import examination_document
 from controller.cli.output.config_text import config_document
 from controller.cli.output.diagnostics import as_document
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.cli.output.get_tables import listing
 from controller.cli.output.list_items import items_of
 from controller.engine.audit.trail_reader import verify_trail
 from controller.engine.system.clock import WallClock
@@ -24,6 +23,7 @@ from controller.formats.documents.observation import observation_document
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.redact import ByName
 from controller.formats.text import time_text
+from controller.formats.views.tables import listing
 from controller.sources.spec_files import read_sources
 from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.secrets import MASK

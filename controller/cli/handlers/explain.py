@@ -60,6 +60,7 @@ def explain(request: ExplainRequest) -> int:
             names=(subject,),
             of_instances=True,
             trail=request.trail,
+            addresses=True,
         )
     except CommandError as error:
         if not _explain_from_trail(request, error.message):

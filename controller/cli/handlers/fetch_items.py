@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING
 from controller.cli.handlers.daemon_client import Server, known_fleets, objects, reasons_in
 from controller.cli.handlers.observe_fleets import observe_fleets
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.core.acceptance.selector import Selector
 from controller.engine.system.clock import WallClock
 from controller.formats.views.missing_fleets import missing_sentences, outdated_sentences
+from controller.formats.views.tables import name_of
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping, Sequence
     from pathlib import Path
 
     from controller.cli.options.definitions import ProviderOptions
-    from controller.cli.output.get_tables import Item
     from controller.cli.output.printer import Printer
+    from controller.formats.views.tables import Item
 
 _MAX_FILTER_LENGTH = 2000
 
@@ -39,6 +39,7 @@ class ViewRequest:
     types: frozenset[str] = frozenset()
     trail: Path | None = None
     ports: bool = False
+    addresses: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,14 +85,9 @@ def _from_provider(request: ViewRequest, printer: Printer) -> ViewResult:
         selector=selector,
         trail=request.trail,
         ports=request.ports,
+        addresses=request.addresses,
     )
     items = items_of(request.kind, result.fleet_views, result.unseen)
-    for item in items if result.ports else ():
-        if ports := result.ports.get(str(item["fleet"]), {}).get(str(item["name"])):
-            item["ports"] = [
-                {"rule": one.rule, "address": one.address or None, "port": one.port}
-                for one in ports
-            ]
     return ViewResult(tuple(items), result.now, result.code)
 
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from controller.cli.handlers.observe_fleets import observe_fleets
 from controller.cli.output.columns import print_columns
-from controller.cli.output.get_tables import table
 from controller.cli.output.list_items import items_of
 from controller.formats.documents.observation import observation_document
+from controller.formats.views.tables import table
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, TypeVar
 
 from controller.cli.handlers.load_specs import load_specs, select_fleets
 from controller.cli.handlers.open_provider import open_provider
@@ -11,14 +11,16 @@ from controller.cli.handlers.pass_results import error_lines, exit_code
 from controller.core.status.conditions import PassFacts, StopCause, conditions_after
 from controller.engine.audit.reports import with_stored
 from controller.engine.daemon.pass_facts import facts_of
+from controller.engine.observe.addresses import read_addresses
 from controller.engine.observe.nat_ports import read_ports
 from controller.engine.reconciler import reconcile_once
 from controller.formats.views.fleet_view import NOT_SEEN, FleetView, UnseenFleet
+from controller.formats.views.instance_facts import Endpoints
 from controller.formats.views.observed_fleet import ObservedFleet
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Awaitable, Iterator, Sequence
     from datetime import datetime
     from pathlib import Path
 
@@ -30,21 +32,19 @@ if TYPE_CHECKING:
     from controller.engine.setup.compose import Composition
     from controller.spec.compile import BrokenSpec
     from controller.spec.values import Fleet
-    from providers.companions import NatPort
+    from providers.base import Provider
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
 class ObservedFleets:
-    """The result of observing several fleets. ``unseen`` are those that could not be observed.
-
-    ``ports`` has the NAT ports by fleet and VM, if they were asked for.
-    """
+    """The result of observing several fleets. ``unseen`` are those that could not be observed."""
 
     fleet_views: tuple[FleetView, ...]
     unseen: tuple[UnseenFleet, ...]
     now: datetime
     code: Exit
-    ports: Mapping[str, Mapping[str, Sequence[NatPort]]] = field(default_factory=dict)
 
 
 def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
@@ -57,24 +57,28 @@ def observe_fleets(  # noqa: PLR0913 -- optional parameters are keywords
     selector: Selector | None = None,
     trail: Path | None = None,
     ports: bool = False,
+    addresses: bool = False,
 ) -> ObservedFleets:
     """Read specs, observe their fleets once, and report errors on stderr.
 
     ``selector`` selects fleets by label. It includes invalid specs that may have the labels.
     ``of_instances``: a name can be followed by that of a VM. ``trail`` adds what was recorded with that audit trail.
+    ``ports`` and ``addresses`` need further reads.
     """
     prepared = prepare(
         paths, source, printer, names=names, of_instances=of_instances, selector=selector
     )
     with open_provider(source, read_only=True, fleets=prepared.fleets) as composition:
         result, reports = composition.run(observe_prepared(prepared, composition))
-        if ports:
-            result = composition.run(_read_ports(result, composition, printer))
+        if trail is not None:
+            simulated = source.provider != "azure"
+            found = with_stored(prepared.fleets, reports, trail, simulated=simulated)
+            result = replace(result, fleet_views=tuple(fleet_views_of(prepared.fleets, found)))
+        if ports or addresses:
+            views = _with_endpoints(result.fleet_views, composition.provider, printer, ports=ports)
+            result = replace(result, fleet_views=composition.run(views))
     print_errors(reports, printer)
-    if trail is None:
-        return result
-    found = with_stored(prepared.fleets, reports, trail, simulated=source.provider != "azure")
-    return replace(result, fleet_views=tuple(fleet_views_of(prepared.fleets, found)))
+    return result
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,19 +134,32 @@ async def observe_prepared(
     return result, reports
 
 
-async def _read_ports(
-    result: ObservedFleets, composition: Composition, printer: Printer
-) -> ObservedFleets:
-    found = {}
-    for view in result.fleet_views:
-        fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
+async def _with_endpoints(
+    views: Sequence[FleetView], provider: Provider, printer: Printer, *, ports: bool
+) -> tuple[FleetView, ...]:
+    """Add the addresses of the VMs, with one read for each resource group, and perhaps their NAT ports."""
+
+    async def or_warning(what: str, read: Awaitable[dict[str, T]]) -> dict[str, T]:
         try:
-            found[fleet.title] = await read_ports(fleet, composition.provider, observed)
+            return await read
         except ProviderError as error:
-            printer.message(
-                f"evenkeel: warning: the NAT ports of {fleet.title} cannot be read: {error}"
-            )
-    return replace(result, ports=found)
+            printer.message(f"evenkeel: warning: the {what} cannot be read: {error}")
+            return {}
+
+    by_group: dict[str, dict[str, str]] = {}
+    found = []
+    for view in views:
+        fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
+        group = fleet.ref.resource_group_id.lower()
+        if observed.members and group not in by_group:
+            what = f"addresses in {fleet.ref.resource_group}"
+            by_group[group] = await or_warning(what, read_addresses(provider, fleet.ref))
+        endpoints = Endpoints(by_group.get(group, {}))
+        if ports:
+            read = or_warning(f"NAT ports of {fleet.title}", read_ports(fleet, provider, observed))
+            endpoints = replace(endpoints, ports=await read)
+        found.append(replace(view, endpoints=endpoints))
+    return tuple(found)
 
 
 def fleet_views_of(fleets: Sequence[Fleet], reports: Sequence[PassReport]) -> Iterator[FleetView]:

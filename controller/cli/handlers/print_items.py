@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from controller.cli.options.output_format import COLUMNS, JSONPATH, Form
 from controller.cli.output.columns import display_width, print_columns
-from controller.cli.output.get_tables import listing, name_of, table
 from controller.formats.jsonpath import column_text
 from controller.formats.redact import redact
 from controller.formats.text import without_controls
+from controller.formats.views.tables import listing, name_of, table, with_all_keys
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 
     from controller.cli.handlers.fetch_items import ViewResult
     from controller.cli.options.query import Query
-    from controller.cli.output.get_tables import Item
     from controller.cli.output.printer import Printer
     from controller.formats.jsonpath import Path
+    from controller.formats.views.tables import Item
     from providers.base import Json
 
 DOCUMENTS = ("json", "yaml", "tsv", JSONPATH)
@@ -50,6 +50,8 @@ class PrintOptions:
 def print_items(kind: str, result: ViewResult, printing: PrintOptions, printer: Printer) -> None:
     """Print all items. An empty table is reported on stderr."""
     items = in_order(result.items, printing.sort_by)
+    if printing.form.word == "tsv":
+        items = [with_all_keys(kind, item) for item in items]
     if not printing.is_table:
         print_document(listing(items), printing, printer)
     elif items:

@@ -23,6 +23,7 @@ from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.rollout_text import status_document, status_lines
 from controller.cli.output.screen import Screen
 from controller.engine.actions.daemon_actions import DaemonActions
+from controller.engine.daemon.address_watch import AddressWatch
 from controller.engine.daemon.daemon import WORKERS
 from controller.engine.daemon.pass_log import PassLog
 from controller.engine.daemon.service import Service, ServiceSettings, version_of_this
@@ -225,6 +226,9 @@ class _Run:
                 running.callback(notifying.cancel)
             rendering = keep_rendered(service.store, pages, self.composition.monotonic_clock)
             running.callback(asyncio.create_task(rendering).cancel)
+            addresses = AddressWatch(service.store, service.deps.provider, self.composition.clock)
+            reading = addresses.run(self.composition.monotonic_clock)
+            running.callback(asyncio.create_task(reading).cancel)
             running.callback(asyncio.create_task(reap_orphans()).cancel)
             completed = await service.run(sources, self._stop)
         return self._code(completed=completed)

@@ -20,21 +20,21 @@ from controller.cli.handlers.watch_fleets import (
 )
 from controller.cli.output.columns import print_columns
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.cli.output.get_tables import name_of, table
 from controller.cli.output.screen import legible
 from controller.engine.system.clock import WallClock
+from controller.formats.views.tables import name_of, table
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from controller.cli.handlers.fetch_items import ViewRequest, ViewResult
-    from controller.cli.output.get_tables import Item
     from controller.cli.output.printer import Printer
     from controller.cli.output.screen import Screen
+    from controller.formats.views.tables import Item
 
 MAX_EVENTS = 5
 _PROBLEMS = (("Stalled", "True"), ("NeedsAttention", "True"))
-_OTHERS = (("Reconciling", "True"), ("Ready", "False"), ("Ready", "Unknown"))
+_OTHERS = (("Frozen", "True"), ("Reconciling", "True"), ("Ready", "False"), ("Ready", "Unknown"))
 
 
 @dataclass(frozen=True, slots=True)

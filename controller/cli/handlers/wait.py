@@ -11,13 +11,13 @@ from controller.cli.handlers.observe_fleets import observe_prepared, prepare
 from controller.cli.handlers.open_provider import open_provider
 from controller.cli.options.wait_conditions import stalled_reason
 from controller.cli.output.exit_codes import CommandError, Exit
-from controller.cli.output.get_tables import name_of
 from controller.cli.output.list_items import items_of
 from controller.cli.output.suggested_command import suggested_command
 from controller.engine.middleware.deadline import Deadline
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
 from controller.formats.views.age import human_duration
+from controller.formats.views.tables import name_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
     from controller.cli.handlers.fetch_items import ViewRequest
     from controller.cli.options.wait_conditions import Goal
-    from controller.cli.output.get_tables import Item
     from controller.cli.output.printer import Printer
     from controller.engine.system.clock import DaemonClock
+    from controller.formats.views.tables import Item
 
 DAEMON_INTERVAL_SECONDS, PROVIDER_INTERVAL_SECONDS = 2.0, 15.0
 """A query to a daemon is cheap; one to Azure counts against its rate limits."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from controller.cli.handlers.fetch_items import ViewRequest
-    from controller.cli.output.get_tables import Item
+    from controller.formats.views.tables import Item
 
 INTERVAL_SECONDS, AZURE_INTERVAL_SECONDS = 2.0, 15.0
 GONE = "Gone"

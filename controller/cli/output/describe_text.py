@@ -19,7 +19,7 @@ from controller.core.status.observed_events import failure_text, observed_events
 from controller.formats.views import cost as costs
 from controller.formats.views.age import age
 from controller.formats.views.error_explanations import explain_failure
-from controller.formats.views.instance_facts import instances_of
+from controller.formats.views.fleet_view import fleet_facts
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import (
     PlanView,
@@ -29,17 +29,16 @@ from controller.formats.views.plan_rows import (
     spread_sentence,
 )
 from controller.formats.views.scaling_sentences import headline, sentences, warnings
+from controller.formats.views.tables import table
 from controller.spec.values import Autoscale
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from datetime import datetime
 
     from controller.cli.output.screen import Screen
     from controller.core.model.conditions import Condition
     from controller.core.model.prices import PlanCost
     from controller.formats.views.fleet_view import FleetView
-    from controller.formats.views.instance_facts import InstanceFacts
     from controller.spec.values import Fleet, Pool, WantedCount
     from providers.base import Instance
 
@@ -48,8 +47,6 @@ MAX_INSTANCES = 20
 
 MAX_DELETIONS = 5
 """Deleted VMs among the events; ``get events`` lists more."""
-
-_HEADERS = ("NAME", "ZONE/FD", "SIZE", "PRIORITY", "STATE", "LOCK", "AGE")
 
 Section: TypeAlias = tuple[str, "list[str]"]
 """A heading and the lines below it."""
@@ -250,13 +247,11 @@ def _conditions(fleet_view: FleetView) -> Sequence[Condition]:
 
 
 def _status(fleet_view: FleetView, screen: Screen, *, frozen: bool) -> list[str]:
-    status = fleet_view.status
     suspended = " (suspended)" if fleet_view.observed_fleet.fleet.suspended else ""
-    counts = f"{status.desired} desired, {status.observed} current, {status.ready} ready"
     lines = pairs(
         [
             ("status", "Frozen" if frozen else fleet_view.summary + suspended),
-            ("VMs", counts + fleet_view.last_seen),
+            ("VMs", fleet_facts(fleet_view).words + fleet_view.last_seen),
             ("spread", spread_sentence(fleet_view.plan.spread)),
         ],
         screen,
@@ -290,16 +285,12 @@ def _plan(fleet_view: FleetView, screen: Screen, printed: Mapping[str, str]) -> 
 
 
 def _instances(fleet_view: FleetView, screen: Screen, all_instances: str) -> list[str]:
-    found = instances_of(fleet_view.observed_fleet, fleet_view.plan)
+    found = fleet_view.instances
     now = fleet_view.observed_fleet.observed.observed_at
-    rows = [_row(one, now) for one in found[:MAX_INSTANCES]]
-    table = [_HEADERS, *rows]
-    if any(one.slot for one in found):
-        slots = ("SLOT", *(one.slot or "-" for one in found))
-        table = [(row[0], slot, *row[1:]) for row, slot in zip(table, slots, strict=False)]
-    lines = _indented(print_columns(table, gap="  ")) if rows else []
+    rows = table("instances", (one.document() for one in found[:MAX_INSTANCES]), now)
+    lines = _indented(print_columns(rows, gap="  ")) if found else []
     if len(found) > MAX_INSTANCES:
-        rest = counted(len(found) - MAX_INSTANCES, "more instance")
+        rest = counted(len(found) - MAX_INSTANCES, "more VM")
         lines.append(f"  and {rest}: {all_instances}")
     for one in found:
         if one.failure:
@@ -307,11 +298,6 @@ def _instances(fleet_view: FleetView, screen: Screen, all_instances: str) -> lis
             lines += [screen.wrap(f"{one.name} failed: {error}", "    ", first="  ")]
             lines += [screen.wrap(text, "      ", first="    ") for text in advice]
     return lines or ["  none"]
-
-
-def _row(facts: InstanceFacts, now: datetime) -> tuple[str, ...]:
-    since = age(facts.created_at, now)
-    return (facts.name, facts.place, facts.size, facts.priority, facts.state, facts.lock, since)
 
 
 def _events(fleet_view: FleetView, screen: Screen) -> list[str]:

@@ -13,10 +13,10 @@ from controller.core.protection.adopted_commands import WHY
 from controller.core.rollout.rollout_notes import TAGS_LOST, has_lost_tags
 from controller.formats.views.disruption_entries import disruption_of, lifecycle_entries
 from controller.formats.views.error_explanations import explain_failure
+from controller.formats.views.fleet_view import fleet_facts
 from controller.formats.views.instance_facts import (
     deletable_words,
     drift_of,
-    instances_of,
     replacement_words,
 )
 from controller.formats.views.phrases import place_of
@@ -28,10 +28,10 @@ from controller.formats.views.plan_rows import (
     rows_of,
 )
 from controller.formats.views.problem_facts import problem_entry, state_words
+from controller.formats.views.tables import cells
 
 if TYPE_CHECKING:
     from controller.cli.output.screen import Screen
-    from controller.core.model.steps import Plan
     from controller.core.status.status import MemberProblem
     from controller.formats.views.fleet_view import FleetView
     from controller.formats.views.instance_facts import InstanceFacts
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 def explain_fleet_text(fleet_view: FleetView, screen: Screen, *, next_pass: str = "") -> str:
     """Explain the plan of a fleet, with the alternative to each choice. ``next_pass`` comes from the daemon."""
     plan = fleet_view.plan
-    lines = [f"{plan.fleet}: {plan.desired} desired, {plan.observed} current."]
+    lines = [f"{plan.fleet}: {fleet_facts(fleet_view).words}."]
     view = PlanView(plan, fleet_view.observed_fleet)
     rows = rows_of(view)
     if scaling := scaling_lines(fleet_view, screen):
@@ -79,11 +79,14 @@ def explain_instance_text(
     lines += pairs(
         [
             *_problem_pairs(fleet_view, name),
+            ("address", (facts and facts.address) or ""),
+            ("host name", (facts and facts.host_name) or ""),
+            ("image version", (facts and facts.image_version) or ""),
             *_drift_pairs(fleet_view, name),
             ("can be deleted", deletable_words(facts) if facts else ""),
             ("planned change", _planned(fleet_view, name, facts, row)),
-            ("reason", row.why if row else _why_unchanged(fleet_view.plan, facts)),
-            ("stage", _stage(fleet_view.plan, facts)),
+            ("reason", row.why if row else _why_unchanged(facts)),
+            ("stage", _stage(facts)),
             ("alternative", row.runner_up if row else ""),
             ("alternative to", _alternative_to(fleet_view, name)),
         ],
@@ -98,11 +101,7 @@ def explain_instance_text(
 def find_instance(fleet_view: FleetView, name: str) -> tuple[InstanceFacts | None, Row | None]:
     """Return an instance and its row in the plan; the case of the name does not matter."""
     wanted = name.lower()
-    facts = [
-        one
-        for one in instances_of(fleet_view.observed_fleet, fleet_view.plan)
-        if one.name.lower() == wanted
-    ]
+    facts = [one for one in fleet_view.instances if one.name.lower() == wanted]
     rows = [
         row
         for row in rows_of(PlanView(fleet_view.plan, fleet_view.observed_fleet))
@@ -182,7 +181,10 @@ def _identity(fleet_view: FleetView, facts: InstanceFacts | None, row: Row | Non
             return f"{name}: orphaned resource of a deleted VM of fleet {fleet}."
         return f"{name}: does not exist yet, planned for fleet {fleet}."
     place = place_of(facts.zone, facts.fault_domain) or "an unknown fault domain"
-    return f"{facts.name}: {facts.priority} {facts.size} in {place}, {facts.state}, fleet {fleet}."
+    state = cells("instances", facts.document(), fleet_view.observed_fleet.observed.observed_at)[
+        "STATE"
+    ]
+    return f"{facts.name}: {facts.priority} {facts.size} in {place}, {state}, fleet {fleet}."
 
 
 def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row: Row | None) -> str:
@@ -195,20 +197,17 @@ def _planned(fleet_view: FleetView, name: str, facts: InstanceFacts | None, row:
     return "none, because its deletion is blocked" if blocked else "none"
 
 
-def _stage(plan: Plan, facts: InstanceFacts | None) -> str:
+def _stage(facts: InstanceFacts | None) -> str:
     """How far the work on a VM is, with the words of the JSON output and the metrics."""
-    found = next((one for one in plan.disruptions if facts and one.instance == facts.name), None)
+    found = facts.work if facts else None
     if found is None:
         return ""
     return f"{found.stage}; waits: {found.waits.reason}" if found.waits else found.stage
 
 
-def _why_unchanged(plan: Plan, facts: InstanceFacts | None) -> str:
+def _why_unchanged(facts: InstanceFacts | None) -> str:
     """Why a later pass changes a VM; empty if none does."""
-    for one in plan.disruptions:
-        if facts and one.instance == facts.name:
-            return f"{one.reason}: {one.why}"
-    return ""
+    return f"{facts.work.reason}: {facts.work.why}" if facts and facts.work else ""
 
 
 def _problem(fleet_view: FleetView, name: str) -> MemberProblem | None:

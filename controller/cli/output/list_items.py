@@ -12,9 +12,9 @@ from controller.formats.views.fleet_view import fleet_facts, instance_documents
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from controller.cli.output.get_tables import Item
     from controller.core.model.events import Event
     from controller.formats.views.fleet_view import FleetView, UnseenFleet
+    from controller.formats.views.tables import Item
     from providers.base import Json
 
 

@@ -156,7 +156,9 @@ def activity(report: PassReport, plan: Plan, fleet: Fleet) -> str:
         return "suspended" if fleet.suspended else "matches its spec"
     reasons = report.status.mismatches if report.status else ()
     if reasons:
-        return next((one.message for one in reasons if one.message), "waiting for running VMs")
+        return next(
+            (one.message for one in reasons if one.message), "waiting until the VMs are ready"
+        )
     if plan.warming or any(step.reason is Reason.WARM_POOL for step in plan.steps):
         return "preparing the warm pool"
     return "waiting for the result of earlier requests"

@@ -50,7 +50,7 @@ def compute_sla(fleet: Fleet, observed: Observed, running: Running) -> Sla:
             where = f"pool {pool.name}: " if len(fleet.pools) > 1 else ""
             return Sla(None, f"no SLA: {where}{why}", loss)
     if not present:
-        return Sla(None, "no SLA: no VM is running", loss)
+        return Sla(None, "no SLA: no VM is ready", loss)
     percent, name = _PERCENT[topology.kind], _NAMES[topology.kind]
     has_spot = Priority.SPOT in {one.instance.priority for one in present}
     scope = " for the Regular VMs, none for Spot VMs" if has_spot else ""

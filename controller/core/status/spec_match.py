@@ -92,7 +92,7 @@ INSTANCES_NEED_PERSON = frozenset(
 class Mismatch:
     """One reason why a fleet does not match its spec.
 
-    ``message`` names what is missing; it is empty if the number of running VMs says it all. ``lasting``: only a person can
+    ``message`` names what is missing; it is empty if only the number of ready VMs differs. ``lasting``: only a person can
     end it. ``unknown``: the fleet may match, but Azure does not show it. ``stalls``: a change does not continue.
     """
 

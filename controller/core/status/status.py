@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.budget import budget_of
+from controller.core.model.availability import Phase, classify
 from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.phrases import counted, planned_changes
+from controller.core.model.phrases import counted, planned_changes, some
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.protection.suspension import active, describe_pause
@@ -36,10 +37,9 @@ from controller.spec.values import Process
 from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from datetime import datetime
 
-    from controller.core.model.availability import Phase
     from controller.core.model.observed import Observed
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
@@ -67,6 +67,12 @@ _FREEZES = frozenset(
         Prevented.TOMBSTONE_HOLD,
     }
 )
+_NOT_READY = {
+    Phase.RUNNING: "not serving yet",
+    Phase.CREATING: "being created",
+    Phase.DELETING: "being deleted",
+    Phase.FAILED_CREATE: "left from a failed creation",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +157,7 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
         missing=_missing(fleet, running, plan, observed.observed_at),
         mismatches=mismatches,
         conditions=(
-            _ready(fleet, plan, running, mismatches),
+            _ready(fleet, observed, plan, running, mismatches),
             _migrating(plan, stalled)
             or _reconciling(plan, is_stalled=stalled.status is ConditionStatus.TRUE),
             stalled,
@@ -187,18 +193,40 @@ def _missing(fleet: Fleet, running: Running, plan: Plan, now: datetime) -> int:
     return sum(max(0, pool.count - allowed[pool.name] - by_pool[pool.name]) for pool in fleet.pools)
 
 
-def _ready(fleet: Fleet, plan: Plan, running: Running, mismatches: Sequence[Mismatch]) -> Condition:
-    words = f"{counted(len(running.certain), 'VM')} running, {plan.desired} desired"
+def _ready(
+    fleet: Fleet, observed: Observed, plan: Plan, running: Running, mismatches: Sequence[Mismatch]
+) -> Condition:
+    words = f"{counted(len(running.certain), 'VM')} ready, {plan.desired} desired"
     if is_released(fleet):
         words = "the fleet is no longer managed, and its VMs are kept"
     known = [one for one in mismatches if not one.unknown]
     first = next(iter(known or mismatches), None)
-    message = "; ".join(dict.fromkeys([words, *(one.message for one in mismatches if one.message)]))
+    reasons = [one.message for one in mismatches if one.message]
+    if first is not None and not reasons:
+        reasons = list(_differences(observed, plan, running))
+    message = "; ".join(dict.fromkeys([words, *reasons]))
     if first is None:
         suspended = "; not reconciled while suspended" if fleet.suspended else ""
         return Condition("Ready", ConditionStatus.TRUE, "AsDesired", message + suspended)
     status = ConditionStatus.FALSE if known else ConditionStatus.UNKNOWN
     return Condition("Ready", status, first.reason, message)
+
+
+def _differences(observed: Observed, plan: Plan, running: Running) -> Iterator[str]:
+    """Say why the number of ready VMs is not the desired one, or is so only by chance."""
+    surplus = plan.observed - plan.desired
+    if surplus:
+        why = f" because of {plan.obstacles[0].reason}" if plan.obstacles else ""
+        yield f"{counted(abs(surplus), 'VM')} {'too many' if surplus > 0 else 'missing'}{why}"
+    apart = {member.name for member in (*running.certain, *observed.warm, *observed.quarantined)}
+    by_state: dict[str, list[str]] = {}
+    for member in (member for member in observed.owned if member.name not in apart):
+        phase = classify(member.instance, observed.observed_at)
+        is_out = phase is Phase.RUNNING and member.name not in plan.not_available
+        state = "out of service" if is_out else _NOT_READY.get(phase, phase.lower())
+        by_state.setdefault(state, []).append(member.name)
+    for state, names in by_state.items():
+        yield f"{some(names)} {'is' if len(names) == 1 else 'are'} {state}"
 
 
 def _migrating(plan: Plan, stalled: Condition) -> Condition | None:

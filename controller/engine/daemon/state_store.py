@@ -50,6 +50,7 @@ if TYPE_CHECKING:
         read_at: datetime | None
         previous_spec: str
         scaling: Mapping[str, History]
+        addresses: Mapping[str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +69,7 @@ class FleetState:
     ``working``: a pass is running. ``edited_at`` is when the accepted spec last changed, in seconds of the monotonic clock.
     ``changed_at`` is the same as a time; None if it has not changed since the start. ``read_at`` is when it was first read.
     ``previous_spec`` is the digest of the spec before it, or empty. ``scaling`` has the last day of autoscaling, by pool.
+    ``addresses`` are the known addresses of its VMs, by their names in lower case.
     ``label`` is what people see and type for the fleet: its name, with the resource group if another fleet has the same.
     """
 
@@ -92,6 +94,7 @@ class FleetState:
     read_at: datetime | None = None
     previous_spec: str = ""
     scaling: Mapping[str, History] = field(default_factory=dict)
+    addresses: Mapping[str, str] = field(default_factory=dict)
     memo: Memo = field(default_factory=Memo, init=False, repr=False, compare=False)
 
     @property

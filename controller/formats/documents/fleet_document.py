@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.text import time_text
-from controller.formats.views.fleet_view import instance_documents
+from controller.formats.views.fleet_view import fleet_facts, instance_documents
 from controller.formats.views.problem_facts import problem_entry
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 def fleet_document(fleet_view: FleetView) -> dict[str, Json]:
     """Return a fleet's status, plan and instances."""
-    status = fleet_view.status
+    status, facts = fleet_view.status, fleet_facts(fleet_view)
     fleet = fleet_view.observed_fleet.fleet
     entries = plan_document([fleet_view.plan], {})["fleets"]
     return {
@@ -26,10 +26,11 @@ def fleet_document(fleet_view: FleetView) -> dict[str, Json]:
         "scaleSet": fleet.ref.id,
         "specDigest": fleet.spec_digest,
         "status": {
-            "summary": fleet_view.summary,
-            "desired": status.desired,
-            "observed": status.observed,
-            "ready": status.ready,
+            "summary": facts.status,
+            "desired": facts.desired,
+            "observed": facts.current,
+            "ready": facts.ready,
+            "updated": facts.updated,
             "observedAt": time_text(fleet_view.observed_fleet.observed.observed_at),
             "conditions": [condition_entry(one) for one in fleet_view.conditions],
             "problems": [problem_entry(one) for one in status.problems],

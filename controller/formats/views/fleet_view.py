@@ -9,8 +9,12 @@ from controller.core.autoscale.conditions import scaling_conditions
 from controller.core.model.conditions import ConditionStatus
 from controller.core.status.conditions import CHANGES_STOPPED, PassFacts, conditions_after
 from controller.formats.text import time_text
-from controller.formats.views.disruption_entries import disruption_entry
-from controller.formats.views.instance_facts import InstanceTotals, instances_of, totals_of
+from controller.formats.views.instance_facts import (
+    NO_ENDPOINTS,
+    InstanceTotals,
+    instances_of,
+    totals_of,
+)
 from controller.formats.views.phrases import moment
 from controller.formats.views.pool_scaling import pool_scalings, scaling_document
 
@@ -25,6 +29,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.core.status.conditions import ConditionHistory
     from controller.core.status.status import Status
+    from controller.formats.views.instance_facts import Endpoints, InstanceFacts
     from controller.formats.views.observed_fleet import ObservedFleet
     from controller.formats.views.pool_scaling import PoolScaling
     from controller.spec.values import Fleet
@@ -50,6 +55,12 @@ class FleetView:
     deletions: tuple[Event, ...] = ()
     decisions: Mapping[str, Decision] = field(default_factory=dict)
     forecast: Forecast | None = None
+    endpoints: Endpoints = NO_ENDPOINTS
+
+    @property
+    def instances(self) -> tuple[InstanceFacts, ...]:
+        """All VMs of the scale set, by name."""
+        return instances_of(self.observed_fleet, self.plan, self.endpoints)
 
     @property
     def scaling(self) -> list[PoolScaling]:
@@ -111,33 +122,41 @@ class UnseenFleet:
 
 @dataclass(frozen=True, slots=True)
 class FleetFacts:
-    """One row of ``get fleets``.
+    """The one view of a fleet's numbers, which every command and the status page render.
 
-    ``ready``, ``updated`` and ``spread`` are None if the fleet could not be observed since. ``spread`` has the number of instances in each domain,
-    such as ``2/2/1``. ``exists`` is about the scale set.
+    Of its VMs, ``current`` exist, ``ready`` serve, and ``updated`` have the template of the spec. ``spread`` has the number in
+    each domain, such as ``2/2/1``. ``exists`` is about the scale set. ``is_outdated``: the fleet could not be observed since.
     """
 
     name: str
-    ready: int | None
+    ready: int
     desired: int
-    updated: int | None
-    spread: str | None
+    updated: int
+    spread: str
     status: str
     oldest: datetime | None
     spot: int
     exists: bool
     fleet: Fleet
     scaling: Mapping[str, Json] = field(default_factory=dict)
+    current: int = 0
+    is_outdated: bool = False
+
+    @property
+    def words(self) -> str:
+        """``6 desired, 7 current, 6 ready, 1 up to date``."""
+        return f"{self.desired} desired, {self.current} current, {self.ready} ready, {self.updated} up to date"
 
     def document(self) -> dict[str, Json]:
-        """The facts as JSON."""
+        """The facts as JSON. Numbers that may be outdated are null."""
         fleet = self.fleet
+        pause: Json = {"by": fleet.paused_by or None, "reason": fleet.pause_reason or None}
         return {
             "name": self.name,
-            "ready": self.ready,
+            "ready": None if self.is_outdated else self.ready,
             "desired": self.desired,
-            "updated": self.updated,
-            "spread": self.spread,
+            "updated": None if self.is_outdated else self.updated,
+            "spread": None if self.is_outdated else self.spread,
             "status": self.status,
             "spot": self.spot,
             "oldestAt": None if self.oldest is None else time_text(self.oldest),
@@ -148,36 +167,32 @@ class FleetFacts:
             "source": fleet.source,
             "labels": dict(fleet.labels),
             **self.scaling,
+            "current": None if self.is_outdated else self.current,
+            "pause": pause if fleet.suspended else None,
         }
 
 
 def instance_documents(fleet_view: FleetView) -> list[dict[str, Json]]:
-    """Return the facts of all instances as JSON. ``replacing``: another instance is created in place of this one."""
-    replacing = frozenset(fleet_view.plan.replacing)
-    work: dict[str, dict[str, Json]] = {
-        one.instance: {"disruption": disruption_entry(one)} for one in fleet_view.plan.disruptions
-    }
-    return [
-        one.document() | {"replacing": one.name in replacing} | work.get(one.name, {})
-        for one in instances_of(fleet_view.observed_fleet, fleet_view.plan)
-    ]
+    """Return the facts of all VMs as JSON."""
+    return [one.document() for one in fleet_view.instances]
 
 
 def fleet_facts(fleet_view: FleetView, totals: InstanceTotals | None = None) -> FleetFacts:
     """Collect the facts of one fleet. ``totals`` are those of its VMs, if they are known already."""
     totals = totals or totals_of(fleet_view.observed_fleet)
-    is_outdated = fleet_view.is_outdated
     spread = "/".join(str(count) for count in fleet_view.plan.spread.before.values())
     return FleetFacts(
         name=fleet_view.plan.fleet,
-        ready=None if is_outdated else fleet_view.status.ready,
+        ready=fleet_view.status.ready,
         desired=fleet_view.plan.desired,
-        updated=None if is_outdated else totals.updated,
-        spread=None if is_outdated else spread,
+        updated=totals.updated,
+        spread=spread,
         status=fleet_view.summary,
         oldest=totals.oldest,
         spot=totals.spot,
         exists=fleet_view.observed_fleet.observed.exists,
         fleet=fleet_view.observed_fleet.fleet,
         scaling=fleet_view.scaling_entry(),
+        current=fleet_view.status.observed,
+        is_outdated=fleet_view.is_outdated,
     )

@@ -1,8 +1,8 @@
-"""What every command and the status page show of one instance."""
+"""The one view of a VM, which every command and the status page render."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_notes
@@ -17,13 +17,17 @@ from controller.core.rollout.members import is_updated
 from controller.core.rollout.progress import key_of_pool, read_progress
 from controller.core.rollout.versions import has_digest, version_of
 from controller.core.stateful.names import slot_key
+from controller.core.status.spec_match import running_vms
 from controller.formats.text import time_text
-from controller.formats.views.phrases import lock_word, moment, place_word, state_word
+from controller.formats.views.disruption_entries import disruption_entry
+from controller.formats.views.phrases import moment
 from controller.formats.views.plan_rows import awaits_fleet_deletion
 from controller.spec.values import Action
 from providers.base import Priority
+from providers.documents import mapping_in
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.availability import Availability
@@ -33,7 +37,8 @@ if TYPE_CHECKING:
     from controller.core.protection.deletion_blockers import DeletionBlocker
     from controller.formats.views.observed_fleet import ObservedFleet
     from controller.spec.values import Pool
-    from providers.base import Failure, Json
+    from providers.base import Failure, Instance, Json
+    from providers.companions import NatPort
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +49,9 @@ class InstanceFacts:
     ``obstacle``: what prevents its deletion, None if nothing does.
     ``failure``: why its last operation or an extension failed. ``out_of_service``: it runs, but is drained or being restarted.
     ``power_unknown``: its phase is Running, but Azure shows no power state. ``doubt``: its phase is Running, but its
-    availability is unknown.
+    availability is unknown. ``ready``: it serves, and counts in ``FleetFacts.ready``. ``replacing``: another VM is
+    created in its place. ``work``: what is being done with it. ``address``, ``host_name`` and ``image_version`` are
+    None if unknown, and ``ports`` are empty unless they were read.
     """
 
     name: str
@@ -68,32 +75,16 @@ class InstanceFacts:
     quarantined: bool = False
     power_unknown: bool = False
     doubt: Availability | None = None
-
-    @property
-    def state(self) -> str:
-        """The phase, and whether the VM is out of service or in the warm pool."""
-        return state_word(
-            self.phase,
-            out_of_service=self.out_of_service,
-            warm=self.warm,
-            quarantined=self.quarantined,
-            is_unknown=self.power_unknown or self.doubt is not None,
-        )
-
-    @property
-    def place(self) -> str:
-        """``1`` for a zone, ``FD0`` for a fault domain."""
-        return place_word(self.zone, self.fault_domain)
-
-    @property
-    def lock(self) -> str:
-        """One word for what prevents its deletion."""
-        obstacle = self.obstacle
-        found = None if obstacle is None else (str(obstacle.reason), obstacle.detail)
-        return lock_word(found, owned=self.owned)
+    ready: bool = False
+    replacing: bool = False
+    work: Disruption | None = None
+    address: str | None = None
+    host_name: str | None = None
+    image_version: str | None = None
+    ports: Sequence[NatPort] = ()
 
     def document(self) -> dict[str, Json]:
-        """The facts as JSON."""
+        """The facts as JSON, from which all tables are made. Rare facts have a key only while they apply."""
         created = time_text(self.created_at) if self.created_at else None
         obstacle = self.obstacle
         return {
@@ -122,6 +113,13 @@ class InstanceFacts:
             **({"quarantined": True} if self.quarantined else {}),
             **({"powerUnknown": True} if self.power_unknown else {}),
             **({"availabilityUnknown": _doubt_entry(self.doubt)} if self.doubt else {}),
+            "replacing": self.replacing,
+            **({"disruption": disruption_entry(self.work)} if self.work else {}),
+            **({"ports": [_port_entry(one) for one in self.ports]} if self.ports else {}),
+            "ready": self.ready,
+            "address": self.address,
+            "hostName": self.host_name,
+            "imageVersion": self.image_version,
         }
 
 
@@ -129,30 +127,76 @@ def _doubt_entry(doubt: Availability) -> dict[str, Json]:
     return {"source": str(doubt.source), "cause": doubt.cause}
 
 
-def instances_of(observed_fleet: ObservedFleet, plan: Plan | None) -> tuple[InstanceFacts, ...]:
-    """Return the facts of all instances of a scale set by name, including unmanaged ones."""
-    blockers, observed = observed_fleet.blockers(), observed_fleet.observed
-    pools = assign_pools(observed_fleet.fleet, observed.owned, observed.observed_at)
-    out = out_of_service(observed)
-    found = (
-        _facts(member, observed_fleet, pools.get(member.name), blockers.by_name.get(member.name))
-        for member in observed.members
+def _port_entry(port: NatPort) -> Json:
+    return {"rule": port.rule, "address": port.address or None, "port": port.port}
+
+
+@dataclass(frozen=True, slots=True)
+class Endpoints:
+    """Where VMs are reached, which a pass does not read. ``addresses`` are by name in lower case, ``ports`` by name."""
+
+    addresses: Mapping[str, str] = field(default_factory=dict)
+    ports: Mapping[str, Sequence[NatPort]] = field(default_factory=dict)
+
+
+NO_ENDPOINTS = Endpoints()
+
+
+def instances_of(
+    observed_fleet: ObservedFleet, plan: Plan | None = None, endpoints: Endpoints = NO_ENDPOINTS
+) -> tuple[InstanceFacts, ...]:
+    """Return the facts of all VMs of a scale set by name, including unmanaged ones."""
+    fleet, observed = observed_fleet.fleet, observed_fleet.observed
+    blockers, out = observed_fleet.blockers().by_name, out_of_service(observed)
+    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    warm, kept = ({one.name for one in some} for some in (observed.warm, observed.quarantined))
+    not_available = plan.not_available if plan else {}
+    ready = {one.name for one in running_vms(fleet, observed, plan).certain} if plan else ()
+    work = {one.instance: one for one in plan.disruptions} if plan else {}
+    replacing = frozenset(plan.replacing if plan else ())
+
+    def facts(member: Member) -> InstanceFacts:
+        name, found, judged = member.name, member.instance, not_available.get(member.name)
+        phase = classify(found, observed.observed_at)
+        return InstanceFacts(
+            name=name,
+            fleet=fleet.title,
+            zone=found.zone,
+            fault_domain=found.fault_domain,
+            size=found.size,
+            priority=str(found.priority),
+            phase=phase,
+            health=str(found.health),
+            owned=member.owned,
+            updated=name in pools and _is_updated(observed_fleet, pools[name], member),
+            obstacle=blockers.get(name),
+            created_at=found.created_at,
+            failure=found.failure or extensions.failure_of(found),
+            pool=member.pool or "",
+            out_of_service=name in out and phase is Phase.RUNNING,
+            adopted=member.adopted,
+            slot=slot_key(fleet, found),
+            warm=name in warm,
+            quarantined=name in kept,
+            power_unknown=phase is Phase.RUNNING and depends_on_unknown_power(found),
+            doubt=judged if judged and judged.is_unknown and judged.is_unconfirmed else None,
+            ready=name in ready,
+            replacing=name in replacing,
+            work=work.get(name),
+            address=endpoints.addresses.get(name.lower()),
+            host_name=_host_name(found),
+            image_version=found.image_version,
+            ports=endpoints.ports.get(name, ()),
+        )
+
+    return tuple(map(facts, observed.members))
+
+
+def _host_name(instance: Instance) -> str | None:
+    name = instance.host_name or mapping_in(instance.document or {}, "osProfile").get(
+        "computerName"
     )
-    not_available = plan.not_available.items() if plan else ()
-    if doubts := {
-        name: judged
-        for name, judged in not_available
-        if judged.is_unknown and judged.is_unconfirmed
-    }:
-        found = (replace(facts, doubt=doubts.get(facts.name)) for facts in tuple(found))
-    if warm := {member.name for member in observed.warm}:
-        found = (replace(one, warm=one.name in warm) for one in tuple(found))
-    if kept := {member.name for member in observed.quarantined}:
-        found = (replace(one, quarantined=one.name in kept) for one in tuple(found))
-    return tuple(
-        replace(one, out_of_service=True) if one.name in out and one.phase is Phase.RUNNING else one
-        for one in found
-    )
+    return name if isinstance(name, str) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,18 +209,22 @@ class InstanceTotals:
 
 
 def totals_of(observed_fleet: ObservedFleet) -> InstanceTotals:
-    """Count the managed VMs. Those that are being deleted or replaced, and warm ones, do not count."""
+    """Count the managed VMs. Those that are being deleted or replaced, warm or in quarantine do not count.
+
+    As in a rollout, a VM is up to date when its creation has ended, whether it serves or not.
+    """
     observed = observed_fleet.observed
-    now, owned, warm = observed.observed_at, observed.owned, {one.name for one in observed.warm}
-    pools = assign_pools(observed_fleet.fleet, owned, now)
+    now, apart = observed.observed_at, {one.name for one in observed.warm + observed.quarantined}
+    pools = assign_pools(observed_fleet.fleet, observed.owned, now)
+    phases = {one.name: classify(one.instance, now) for one in observed.owned}
     counted = [
-        one for one in owned if one.name not in warm and classify(one.instance, now) not in LEAVING
+        one for one in observed.owned if one.name not in apart and phases[one.name] not in LEAVING
     ]
+    created = (
+        one for one in counted if one.name in pools and phases[one.name] is not Phase.CREATING
+    )
     return InstanceTotals(
-        updated=sum(
-            one.name in pools and _is_updated(observed_fleet, pools[one.name], one)
-            for one in counted
-        ),
+        updated=sum(_is_updated(observed_fleet, pools[one.name], one) for one in created),
         spot=sum(one.instance.priority is Priority.SPOT for one in counted),
         oldest=min(filter(None, (one.instance.created_at for one in counted)), default=None),
     )
@@ -198,7 +246,7 @@ def replacement_words(plan: Plan, facts: InstanceFacts | None) -> str:
         return ""
     if facts.owned and not facts.obstacle and awaits_fleet_deletion(plan):
         return "it is deleted with the fleet, after the hold time"
-    found = next((one for one in plan.disruptions if one.instance == facts.name), None)
+    found = facts.work
     if found is None:
         return ""
     if found.reason is Reason.DRIFTED and found.stage is Stage.PENDING:
@@ -224,35 +272,6 @@ def deletable_words(facts: InstanceFacts) -> str:
         return "yes"
     end = f", until {moment(obstacle.until)}" if obstacle.until else ""
     return f"no: {obstacle.reason}: {obstacle.detail}{end}"
-
-
-def _facts(
-    member: Member,
-    observed_fleet: ObservedFleet,
-    pool: Pool | None,
-    obstacle: DeletionBlocker | None,
-) -> InstanceFacts:
-    found = member.instance
-    phase = classify(found, observed_fleet.observed.observed_at)
-    return InstanceFacts(
-        slot=slot_key(observed_fleet.fleet, member.instance),
-        name=found.name,
-        fleet=observed_fleet.fleet.title,
-        zone=found.zone,
-        fault_domain=found.fault_domain,
-        size=found.size,
-        priority=str(found.priority),
-        phase=phase,
-        health=str(found.health),
-        owned=member.owned,
-        updated=pool is not None and _is_updated(observed_fleet, pool, member),
-        obstacle=obstacle,
-        created_at=found.created_at,
-        failure=found.failure or extensions.failure_of(found),
-        pool=member.pool or "",
-        adopted=member.adopted,
-        power_unknown=phase is Phase.RUNNING and depends_on_unknown_power(found),
-    )
 
 
 def _is_updated(observed_fleet: ObservedFleet, pool: Pool, member: Member) -> bool:

@@ -16,7 +16,6 @@ from controller.core.model.pools import assign_pools
 from controller.core.model.serials import serial_of
 from controller.core.model.suggestions import suggest
 from controller.core.rollout.rollout_notes import after_rollback, describe
-from controller.core.status.spec_match import running_vms
 from controller.formats.views.domains import domains_of
 from controller.formats.views.instance_facts import instances_of
 from controller.formats.views.phrases import counted
@@ -25,7 +24,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-    from controller.core.model.disruptions import Disruption, PoolRollout
+    from controller.core.model.disruptions import PoolRollout
     from controller.core.model.steps import Plan
     from controller.formats.views.domains import Domain
     from controller.formats.views.instance_facts import InstanceFacts
@@ -136,9 +135,8 @@ class RolloutPicture:
 
     @property
     def done(self) -> int:
-        """The number of VMs that serve with the template that they should have, at most the desired one."""
-        serving = sum(one.kind in {Kind.NEW, Kind.EARLIER} for one in self.total.tiles)
-        return min(serving, self.rollout.desired)
+        """The number of VMs that have the template that they should have, at most the desired one."""
+        return min(self.rollout.updated, self.rollout.desired)
 
     @property
     def largest(self) -> int:
@@ -240,24 +238,24 @@ def _kinds(
 ) -> Iterator[tuple[str, Kind]]:
     """Yield the kind of each VM of a pool."""
     pools = assign_pools(seen.fleet, seen.observed.owned, seen.observed.observed_at)
-    serving = {one.name for one in running_vms(seen.fleet, seen.observed, plan).certain}
-    work, outdated = {one.instance: one for one in plan.disruptions}, set(plan.rolling)
+    outdated = set(plan.rolling)
     deleted = accepted & set(plan.victims)
     for step in plan.creates:
         if step.pool == rollout.pool and step.instance in accepted:
             yield step.instance, Kind.STARTING
     for one in instances_of(seen, plan):
         if one.name in pools and pools[one.name].name == rollout.pool:
-            busy = Kind.LEAVING if one.name in deleted else _busy(one, work.get(one.name))
+            busy = Kind.LEAVING if one.name in deleted else _busy(one)
             kind = _by_template(one, rollout, is_outdated=one.name in outdated)
-            is_starting = kind in {Kind.NEW, Kind.EARLIER} and one.name not in serving
+            is_starting = kind in {Kind.NEW, Kind.EARLIER} and not one.ready
             yield one.name, busy or (Kind.STARTING if is_starting else kind)
 
 
-def _busy(facts: InstanceFacts, work: Disruption | None) -> Kind | None:
+def _busy(facts: InstanceFacts) -> Kind | None:
     """Return the kind of a VM that does not simply run; None if it does."""
     if facts.phase is not Phase.RUNNING:
         return _BY_PHASE.get(facts.phase, Kind.FAILED)
+    work = facts.work
     if work and work.action is Action.UPDATE and work.stage is Stage.IN_PROGRESS:
         return Kind.UPDATING
     is_draining = facts.out_of_service or (work is not None and work.stage is Stage.DRAINING)

@@ -61,8 +61,9 @@ function updateCountdowns() {
 }
 
 function replaceMain(fresh) {
-  // Keeps opened details, the search text and the keyboard focus.
-  const open = [...main.querySelectorAll("details[open][id]")].map((one) => one.id);
+  // Keeps opened details, the place in the table, the search text and the keyboard focus.
+  const folds = [...main.querySelectorAll("details[id]")].map((one) => [one.id, one.open]);
+  const scrolled = main.querySelector(".wide")?.scrollTop ?? 0;
   const active = document.activeElement;
   const href = active && main.contains(active) ? active.getAttribute("href") : null;
   const oldBox = document.getElementById("q");
@@ -70,7 +71,7 @@ function replaceMain(fresh) {
   const boxFocused = oldBox !== null && active === oldBox;
   const oldHeadline = document.getElementById("headline")?.textContent;
   main.replaceChildren(...fresh.childNodes);
-  for (const id of open) document.getElementById(id)?.setAttribute("open", "");
+  for (const [id, open] of folds) document.getElementById(id)?.toggleAttribute("open", open);
   const box = document.getElementById("q");
   if (box && query !== null) box.value = query;
   if (boxFocused) {
@@ -80,6 +81,7 @@ function replaceMain(fresh) {
   const headline = document.getElementById("headline")?.textContent;
   if (headline !== oldHeadline) announcement.textContent = headline;
   filterRows();
+  main.querySelector(".wide")?.scrollTo(0, scrolled);
   updateCountdowns();
 }
 
@@ -126,6 +128,12 @@ stream.addEventListener("error", () => {
 document.addEventListener("input", (event) => {
   if (event.target.id === "q") search(event.target);
 });
+// A link to a folded section opens it.
+function openLinked() {
+  document.getElementById(location.hash.slice(1))?.closest("details")?.setAttribute("open", "");
+}
+addEventListener("hashchange", openLinked);
+openLinked();
 setInterval(updateCountdowns, 1000);
 updateCountdowns();
 filterRows();

@@ -125,6 +125,18 @@ def test_pass_creates_the_fleet(shell: Shell, arm: Arm) -> None:
     assert (again.code, "no changes" in again.out) == (0, True)
 
 
+def test_vms_have_addresses_and_hosts(shell: Shell, arm: Arm) -> None:
+    """``get`` shows the address, host name and image version that Azure has, and lists NICs only for that."""
+    shell.run("reconcile", shell.spec(replicas=2), "--until-converged", *arm.options())
+    del arm.requests[:]
+    shell.run("get", "instances", *arm.options())
+    assert not [path for _, path in arm.requests if path.lower().endswith("/networkinterfaces")]
+    items = json.loads(shell.run("get", "instances", "-o", "json", *arm.options()).out)["items"]
+    assert [one["hostName"] for one in items] == arm.members
+    assert len({one["address"] for one in items} - {None}) == 2
+    assert all(one["imageVersion"] for one in items)
+
+
 def test_missing_outbound_access(shell: Shell, arm: Arm) -> None:
     """Without outbound access the plan blocks all creations, and a pass sends only GET requests."""
     group = f"/subscriptions/{REF.subscription}/resourceGroups/net"

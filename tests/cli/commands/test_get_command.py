@@ -8,9 +8,9 @@ from controller.cli.handlers.print_items import PrintOptions, print_document
 from controller.cli.options.output_format import Form
 from controller.cli.options.query import parse_query
 from controller.cli.output.columns import print_columns
-from controller.cli.output.get_tables import Item
 from controller.cli.output.printer import Printer
 from controller.core.acceptance.selector import parse_selector
+from controller.formats.views.tables import Item
 from tests.cli.command_line import Shell
 from tests.cli.golden_transcripts import check_transcript
 

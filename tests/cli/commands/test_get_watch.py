@@ -16,8 +16,8 @@ import pytest
 
 from controller.cli.handlers.fetch_items import ViewResult
 from controller.cli.handlers.watch_fleets import heading
-from controller.cli.output.get_tables import Item
 from controller.cli.output.live_view import fitting
+from controller.formats.views.tables import Item
 from tests.cli.command_line import Shell
 from tests.harness.preloaded_program import preloaded
 

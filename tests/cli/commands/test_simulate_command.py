@@ -55,7 +55,9 @@ def test_simulation_with_a_scenario(shell: Shell) -> None:
     assert fleet["instances"] < 6
     assert {one["reason"] for one in fleet["prevented"]} == {"Quota"}
     text = shell.run("simulate", "specs/web.yaml", "--scenario", scenario).out
-    assert "not converged: 4 VMs running, 6 desired; 2 blocked by Quota" in " ".join(text.split())
+    assert "not converged: 4 VMs ready, 6 desired; 2 VMs missing because of Quota" in " ".join(
+        text.split()
+    )
 
 
 def test_blocked_changes_are_shown_once(shell: Shell) -> None:

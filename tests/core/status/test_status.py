@@ -55,7 +55,7 @@ def test_missing_power_states_make_ready_unknown() -> None:
     fleet = a_fleet(6)
     assert condition(status_of(fleet, there), "Ready").status is ConditionStatus.TRUE
     status = status_of(fleet, without_power_state)
-    words = "4 VMs running, 6 desired; Azure shows no power state for 2 VMs"
+    words = "4 VMs ready, 6 desired; Azure shows no power state for 2 VMs"
     expected = Condition("Ready", ConditionStatus.UNKNOWN, "PowerUnknown", words)
     assert condition(status, "Ready") == expected
     assert (status.ready, status.summary) == (4, "Unknown")
@@ -74,7 +74,7 @@ def test_ready_needs_every_pool() -> None:
     locks = [a_lock(one.name) for one in there]
     status = status_of(fleet, there, locks=locks, catalog=a_catalog({"cores": (6, 6)}))
     assert status.prevented == 2
-    words = "3 VMs running, 3 desired; pool windows: 1 of 2"
+    words = "3 VMs ready, 3 desired; pool windows: 1 of 2"
     assert condition(status, "Ready") == Condition(
         "Ready", ConditionStatus.FALSE, "NotAsDesired", words
     )
@@ -114,7 +114,7 @@ def test_unhealthy_vm_is_named() -> None:
     first, *others = members_in(EVEN)
     status = status_of(a_fleet(6), [with_instance(first, health=Health.UNHEALTHY), *others])
     assert condition(status, "Ready").message == (
-        f"5 VMs running, 6 desired; {first.name} is unhealthy"
+        f"5 VMs ready, 6 desired; {first.name} is unhealthy"
     )
     assert condition(status, "Stalled").status is ConditionStatus.FALSE
 
@@ -124,7 +124,7 @@ def test_conditions_of_a_ready_fleet() -> None:
     status = status_of(a_fleet(6), members_in(EVEN))
     assert status.summary == "Ready"
     assert [(one.type, one.status, one.reason, one.message) for one in status.conditions] == [
-        ("Ready", ConditionStatus.TRUE, "AsDesired", "6 VMs running, 6 desired"),
+        ("Ready", ConditionStatus.TRUE, "AsDesired", "6 VMs ready, 6 desired"),
         ("Reconciling", ConditionStatus.FALSE, "NothingToDo", "no changes planned or in progress"),
         ("Stalled", ConditionStatus.FALSE, "Moving", "no change waits for manual action"),
         ("SpreadSatisfied", ConditionStatus.TRUE, "WithinSkew", "skew 0, maximum 1"),
@@ -307,7 +307,7 @@ def test_spread_satisfied(
         (
             {},
             Placement(zones=("1", "2")),
-            Sla(None, "no SLA: no VM is running", 0),
+            Sla(None, "no SLA: no VM is ready", 0),
         ),
         (
             {"": 2},
@@ -378,7 +378,7 @@ def test_edits_that_do_not_reach_the_vms(over: dict[str, Any], reason: str, mess
     fleet, seen = a_fleet(1), observed([a_member(1)], placement=a_fleet(1).placement)
     edited = replace(fleet, **over)
     status = compute_status(edited, seen, plan(edited, seen, Memory(), NOW))
-    words = f"1 VM running, 1 desired; {message}"
+    words = f"1 VM ready, 1 desired; {message}"
     assert condition(status, "Ready") == Condition("Ready", ConditionStatus.FALSE, reason, words)
     assert (status.summary, condition(status, "Stalled").status) == ("Outdated", "False")
 

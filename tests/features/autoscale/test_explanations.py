@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.cli.output.daemon_text import DaemonDescriptions
-from controller.cli.output.get_tables import table
+from controller.formats.views.tables import table
 from controller.web.api import fleet_item
 from controller.web.metrics import Metrics, MetricsSnapshot
 from controller.web.pages import Pages

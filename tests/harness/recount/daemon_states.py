@@ -85,7 +85,7 @@ def _surfaces(state: FleetState, view: StateSnapshot) -> dict[str, Numbers]:
     return {
         "metrics": metrics,
         "get": {"is ready": item["status"] == "Ready"},
-        "describe": {"names its time": "ready, as last observed at 20" in _description(state)},
+        "describe": {"names its time": "up to date, as last observed at 20" in _description(state)},
         "conditions": {"is ready": condition["status"] == "True"},
         "page": {"is ready": "The fleet matches its spec" in _PAGES.index(view, NOW)},
     }

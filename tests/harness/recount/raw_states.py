@@ -58,6 +58,7 @@ class RawState:
     """A spec and the VMs that exist.
 
     ``ends``: the spec now asks for the deletion of the fleet. ``elsewhere``: it names another region than the scale set has.
+    ``rolling``: the spec asks for rollouts.
     """
 
     pools: tuple[RawPool, ...]
@@ -65,6 +66,7 @@ class RawState:
     suspended: bool = False
     ends: bool = False
     elsewhere: bool = False
+    rolling: bool = False
 
 
 def random_state(rng: random.Random) -> RawState:

@@ -28,7 +28,11 @@ def recount(state: RawState) -> Numbers:
         "desired": sum(pool.replicas for pool in state.pools),
         "current": len(counted),
         "ready": len(running),
-        "updated": sum(not vm.older_template and not vm.adopted for vm in counted),
+        "updated": sum(_has_template(vm) and vm.condition != "creating" for vm in counted),
+        "ready VMs": sorted(f"web-{vm.serial:06d}" for vm in running),
+        "has a reason": matches != "True",
+        "TSV widths": min(1, len(state.vms)),
+        "keys without a column": set(),
         "spot": sum(vm.spot for vm in counted),
         "missing": 0 if state.suspended else missing,
         "instances": len(state.vms),
@@ -40,6 +44,10 @@ def recount(state: RawState) -> Numbers:
         "zones": "/".join(str(sum(vm.zone == zone for vm in counted)) for zone in ZONES),
         "balance": sum(pool.replicas for pool in state.pools) - len(present),
     }
+
+
+def _has_template(vm: RawVm) -> bool:
+    return not vm.older_template and not vm.adopted
 
 
 def _ending(state: RawState, managed: list[RawVm]) -> Numbers:

@@ -7,9 +7,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
+from controller.cli.handlers.fetch_items import ViewResult
 from controller.cli.handlers.pass_results import exit_code
+from controller.cli.handlers.print_items import tsv_lines
+from controller.cli.handlers.top import Sample, changes
 from controller.cli.options.wait_conditions import parse_goal
-from controller.cli.output.get_tables import table
+from controller.cli.output.describe_text import describe_text
+from controller.cli.output.explain_text import explain_fleet_text
 from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import plan_text
 from controller.cli.output.screen import Screen
@@ -17,6 +21,7 @@ from controller.core.acceptance.accepted_specs import AcceptedSpec, key_of
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
 from controller.core.model.snapshots import read_member
+from controller.core.rollout.rollout_notes import describe_all
 from controller.core.status.conditions import conditions_after
 from controller.engine.daemon.pass_facts import facts_of
 from controller.engine.daemon.state_store import FleetState, StateSnapshot
@@ -25,8 +30,9 @@ from controller.engine.setup.replay import replay
 from controller.formats.documents.plan_document import plan_document
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.plan_rows import PlanView
-from controller.spec.values import DeletionPolicy, Fleet, Spot
-from controller.web.api import fleet_details, fleet_item
+from controller.formats.views.tables import TSV_KEYS, table, with_all_keys
+from controller.spec.values import DeletionPolicy, Fleet, Spot, Update
+from controller.web.api import fleet_details, fleet_item, fleet_view_of, instance_items
 from controller.web.gauges import MetricsSnapshot, StateCollector
 from controller.web.pages import Pages
 from providers.base import Health, Instance, PowerState, Priority, ProvisioningState
@@ -53,7 +59,7 @@ _AZURE: dict[str, dict[str, Any]] = {
     "without power state": {"power_state": PowerState.UNKNOWN},
 }
 _PAGES = Pages()
-_SCREEN = Screen()
+_SCREEN, _WIDE = Screen(), Screen(width=200)
 
 
 def surfaces(state: RawState) -> dict[str, Numbers]:
@@ -69,6 +75,7 @@ def one_pass(state: RawState) -> tuple[Fleet, PassReport]:
         tags={"team": "a"},
         suspended=state.suspended,
         absent=state.ends,
+        update=Update(rolling=state.rolling),
         deletion_policy=DeletionPolicy.DELETE,
     )
     seen = observed([read_member(REF, _instance(vm)) for vm in state.vms])
@@ -119,10 +126,10 @@ def _of_commands(fleet: Fleet, report: PassReport) -> dict[str, Numbers]:
     markdown = plan_markdown([view], command="evenkeel reconcile PATH")
     summary: Any = plan_document([plan], {})["summary"]
     counts = re.search(r"(\d+) desired, (\d+) current", text)
-    changes = re.search(r"(\d+) to add, (\d+) to change, (\d+) to destroy", text)
+    planned = re.search(r"(\d+) to add, (\d+) to change, (\d+) to destroy", text)
     assert counts
-    assert changes
-    add, change, destroy = map(int, changes.groups())
+    assert planned
+    add, change, destroy = map(int, planned.groups())
     blocked = any(one.until is None for one in plan.blocked) or fleet.suspended
     settled = {} if blocked else {"balance": add - destroy}
     changing = bool(add or change or destroy)
@@ -176,7 +183,7 @@ def _of_daemon(fleet: Fleet, report: PassReport) -> dict[str, Numbers]:
     page = _PAGES.index(view, NOW)
     return {
         "get -o json": {
-            **{key: item[key] for key in ("desired", "ready", "updated", "spot")},
+            **{key: item[key] for key in ("desired", "current", "ready", "updated", "spot")},
             "zones": item["spread"],
             "is ready": item["status"] == "Ready",
         },
@@ -191,18 +198,90 @@ def _of_daemon(fleet: Fleet, report: PassReport) -> dict[str, Numbers]:
             "desired": details["status"]["desired"],
             "current": details["status"]["observed"],
             "ready": details["status"]["ready"],
+            "updated": details["status"]["updated"],
             "sla": details["status"]["sla"]["percent"],
         },
-        "conditions": _conditions(item["conditions"]),
+        **_of_texts(state, item),
+        **_of_vms(state, view),
+        "conditions": _conditions(item["conditions"], suspended=fleet.suspended),
         "wait": {"is ready": parse_goal("condition=Ready").met(item)},
         "metrics": _metrics(view),
         "page": _page(page, suspended=fleet.suspended),
     }
 
 
-def _conditions(rows: Any) -> Numbers:
-    found = {one["type"]: one["status"] for one in rows}
-    return {"matches": found["Ready"], "stalled": found["Stalled"] == "True"}
+def _of_texts(state: FleetState, item: Any) -> dict[str, Numbers]:
+    """Return the numbers in ``describe``, ``explain``, ``top`` and TSV, and the number that rollouts report."""
+    view = fleet_view_of(state)
+    assert view is not None
+    (line,) = changes([Sample(ViewResult((item,), NOW))])
+    in_top = re.search(r"(\d+)/(\d+) ready", line)
+    assert in_top
+    columns = tsv_lines([with_all_keys("fleets", item)])[0].split("\t")
+    rollouts = view.plan.rollouts
+    return {
+        "describe as text": _counts(describe_text(view, _WIDE)),
+        "explain": _counts(explain_fleet_text(view, _WIDE)),
+        "top": {"ready": int(in_top[1]), "desired": int(in_top[2])},
+        "get -o tsv": dict(
+            zip(("ready", "desired", "updated"), map(int, columns[1:4]), strict=True)
+        ),
+        "notes of rollouts": {
+            "shown as updated": [
+                *map(int, re.findall(r"(\d+) of \d+ VMs? \w+ up to date", describe_all(view.plan)))
+            ]
+        },
+        "rollout": {"updated": sum(one.updated for one in rollouts)} if rollouts else {},
+    }
+
+
+def _counts(text: str) -> Numbers:
+    found = re.search(r"(\d+) desired, (\d+) current, (\d+) ready, (\d+) up to date", text)
+    assert found
+    return dict(
+        zip(("desired", "current", "ready", "updated"), map(int, found.groups()), strict=True)
+    )
+
+
+def _of_vms(state: FleetState, view: StateSnapshot) -> dict[str, Numbers]:
+    """Return which VMs each surface shows as ready, and the state that it shows of each."""
+    items: Any = instance_items(state)
+    header, *rows = table("instances", items, NOW)
+    states = {row[0]: row[header.index("STATE")] for row in rows}
+    managed = {item["name"] for item in items if item["owned"]}
+    lines = [
+        line.split("\t") for line in tsv_lines([with_all_keys("instances", one) for one in items])
+    ]
+    page = _PAGES.fleet(view, NOW, state.name)
+    return {
+        "get vms -o json": {
+            "ready VMs": sorted(item["name"] for item in items if item["ready"]),
+            "keys without a column": {key for item in items for key in item}
+            - {*TSV_KEYS["instances"]},
+        },
+        "get vms": {
+            "states": states,
+            "ready VMs": sorted(name for name in managed if states[name] == "Running"),
+        },
+        "get vms -o tsv": {
+            "TSV widths": len(set(map(len, lines))),
+            "ready VMs": sorted(line[0] for line in lines if line[24] == "True"),
+        },
+        "rollouts on the page": {
+            "shown as updated": [*map(int, re.findall(r"<b>(\d+) of \d+</b> up to date", page))]
+        },
+        "page of the fleet": {
+            **_counts(page),
+            "states": dict(re.findall(r'>(web-\d+)</a></th><td data-label="State">([^<]+)', page)),
+        },
+    }
+
+
+def _conditions(rows: Any, *, suspended: bool) -> Numbers:
+    found = {one["type"]: one for one in rows}
+    ready = found["Ready"]
+    reason = {} if suspended else {"has a reason": "; " in ready["message"]}
+    return {"matches": ready["status"], "stalled": found["Stalled"]["status"] == "True", **reason}
 
 
 def _metrics(view: StateSnapshot) -> Numbers:
@@ -227,7 +306,7 @@ def _metrics(view: StateSnapshot) -> Numbers:
 
 
 def _page(page: str, *, suspended: bool) -> Numbers:
-    found = re.search(r"<b>(\d+)</b>(?: of| running,) <b>(\d+)</b>", page)
+    found = re.search(r"<b>(\d+)</b>(?: of| ready,) <b>(\d+)</b>", page)
     assert found
     numbers: Numbers = {"ready": int(found[1]), "desired": int(found[2])}
     numbers |= _drawn(r"zone (\d): <b>(\d+)</b>", page)

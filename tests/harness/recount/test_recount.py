@@ -12,7 +12,11 @@ from controller.core.model.steps import Plan
 from controller.core.status import conditions, sla, spec_match, status
 from controller.formats.views import fleet_view, instance_facts
 from tests.harness.recount import surfaces
-from tests.harness.recount.contradictions import contradictions, old_answers
+from tests.harness.recount.contradictions import (
+    contradictions,
+    contradictions_in_rollout,
+    old_answers,
+)
 from tests.harness.recount.raw_states import RawPool, RawState, RawVm, random_state
 from tests.harness.recount.recount import recount
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
@@ -26,6 +30,8 @@ def first_contradiction(seeds: Iterable[int]) -> str:
     for seed in seeds:
         state = random_state(random.Random(seed))
         found = contradictions(state)
+        if any(vm.older_template or vm.condition == "creating" for vm in state.vms):
+            found += contradictions_in_rollout(state)
         if seed % 10 == 0:
             # These take three times as long, and depend less on the state of the VMs.
             found += old_answers(state)
@@ -104,6 +110,10 @@ FAULTS: Mapping[str, Bug] = {
         Bug(
             "all blocked changes make a fleet differ from its spec",
             ((Plan, "obstacles", property(lambda plan: plan.blocked)),),
+        ),
+        Bug(
+            "a fleet is not ready, and no reason is given",
+            ((status, "_differences", lambda *_given: ()),),
         ),
         Bug(
             "a summary is only about this pass",

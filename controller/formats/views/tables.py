@@ -1,4 +1,4 @@
-"""The tables of ``get``, with columns like kubectl's.
+"""The columns of fleets, VMs and events, for ``get``, ``top``, ``describe``, ``explain``, TSV and the status page.
 
 They are made from the JSON documents of the items, which are the same for an observation and for a daemon's response.
 """
@@ -13,7 +13,7 @@ from controller.formats.views.age import UNKNOWN, age, last_seen
 from controller.formats.views.phrases import NONE, lock_word, place_word, state_word
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Container, Iterable, Mapping
 
     from providers.base import Json
 
@@ -25,12 +25,19 @@ API_VERSION = "evenkeel/v1alpha1"
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A column of a table. ``wide``: shown only with ``-o wide``. ``needs``: only if an item has this key."""
+    """A column of a table. ``wide``: shown with ``-o wide``. ``needs``: shown if an item has this key.
+
+    Columns that come and go are the last ones of their table, so that the others keep their places.
+    """
 
     header: str
     cell: Callable[[Item, datetime], str]
     wide: bool = False
     needs: str = ""
+
+    def is_shown(self, keys: Container[str], *, wide: bool) -> bool:
+        """Whether a table of items with these keys has the column."""
+        return self.needs in keys or (wide if self.wide else not self.needs)
 
 
 def listing(items: Iterable[Item]) -> Item:
@@ -43,10 +50,20 @@ def table(
 ) -> list[tuple[str, ...]]:
     """Return the header and one row for each item. Ages are relative to ``now``."""
     items = list(items)
-    keys = {"", *(key for item in items for key in item)}
-    columns = [one for one in COLUMNS[kind] if (wide or not one.wide) and one.needs in keys]
+    keys = {key for item in items for key in item}
+    columns = [one for one in COLUMNS[kind] if one.is_shown(keys, wide=wide)]
     rows = [tuple(one.cell(item, now) for one in columns) for item in items]
     return [tuple(one.header for one in columns), *rows]
+
+
+def cells(kind: str, item: Item, now: datetime) -> dict[str, str]:
+    """Return all cells of an item, by their headers."""
+    return {one.header: one.cell(item, now) for one in COLUMNS[kind]}
+
+
+def with_all_keys(kind: str, item: Item) -> Item:
+    """Return an item with the keys of ``TSV_KEYS`` in their order, so that no value moves to another column."""
+    return {key: item.get(key) for key in TSV_KEYS[kind]} if kind in TSV_KEYS else item
 
 
 def _field(name: str) -> Callable[[Item, datetime], str]:
@@ -148,13 +165,15 @@ def _objects(value: Json) -> list[Item]:
 
 
 def _state(item: Item, now: datetime) -> str:
-    return state_word(
+    word = state_word(
         _field("state")(item, now),
         out_of_service=bool(item.get("outOfService")),
         warm=bool(item.get("warm")),
         quarantined=bool(item.get("quarantined")),
         is_unknown=bool(item.get("powerUnknown") or item.get("availabilityUnknown")),
     )
+    is_waiting = word == "Running" and item.get("owned") and item.get("ready") is False
+    return "Running,NotReady" if is_waiting else word
 
 
 def _updated(item: Item, _now: datetime) -> str:
@@ -199,7 +218,6 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
     ),
     "instances": (
         Column("NAME", _name),
-        Column("SLOT", _slot, needs="slot"),
         Column("ZONE/FD", _place),
         Column("SIZE", _field("size")),
         Column("PRIORITY", _field("priority")),
@@ -210,8 +228,12 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
         Column("FLEET", _field("fleet"), wide=True),
         Column("POOL", _pool, wide=True),
         Column("UPDATED", _updated, wide=True),
-        Column("PORTS", _ports, needs="ports"),
+        Column("ADDRESS", _field("address"), wide=True),
+        Column("HOSTNAME", _field("hostName"), wide=True),
+        Column("IMAGE", _field("imageVersion"), wide=True),
+        Column("SLOT", _slot, wide=True, needs="slot"),
         Column("OBSTACLE", _obstacle, wide=True),
+        Column("PORTS", _ports, needs="ports"),
     ),
     "events": (
         Column("LAST SEEN", _last_seen),
@@ -223,3 +245,18 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
     ),
 }
 """The columns of each kind of item, in order."""
+
+TSV_KEYS: Mapping[str, tuple[str, ...]] = {
+    "fleets": (
+        *("name", "ready", "desired", "updated", "spread", "status", "spot", "oldestAt", "sizes"),
+        *("exists", "location", "scaleSet", "source", "labels", "conditions", "daemon"),
+        *("scaling", "label", "current", "pause"),
+    ),
+    "instances": (
+        *("name", "fleet", "zone", "faultDomain", "size", "priority", "state", "health", "owned"),
+        *("updated", "deletable", "obstacle", "createdAt", "failure", "pool", "replacing", "slot"),
+        *("outOfService", "warm", "quarantined", "powerUnknown", "availabilityUnknown"),
+        *("disruption", "ports", "ready", "address", "hostName", "imageVersion"),
+    ),
+}
+"""The columns of ``-o tsv``. Scripts read them by position, so add new ones at the end. Events have no optional keys."""
