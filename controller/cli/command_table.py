@@ -15,6 +15,11 @@ class Entry(NamedTuple):
     summary: str
     module: str = ""
 
+    @property
+    def module_name(self) -> str:
+        """The dotted name of its module."""
+        return f"controller.cli.commands.{self.module or self.name}"
+
 
 GROUPS: dict[str, tuple[Entry, ...]] = {
     "Getting started": (
@@ -40,7 +45,7 @@ GROUPS: dict[str, tuple[Entry, ...]] = {
     "Inspecting fleets": (
         Entry("get", "List fleets, instances or events."),
         Entry("top", "Show all fleets live."),
-        Entry("describe", "Show the details of one fleet."),
+        Entry("describe", "Show the details of one fleet or VM."),
         Entry("explain", "Explain what is planned for a fleet or instance, and why."),
         Entry("observe", "Print the state of fleets as the provider reports it."),
         Entry("images", "List the images that fleets need."),

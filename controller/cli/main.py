@@ -55,7 +55,7 @@ class Program(CommandGroup):
         del ctx
         if cmd_name not in COMMANDS:
             return None
-        module = import_module(f"controller.cli.commands.{COMMANDS[cmd_name].module or cmd_name}")
+        module = import_module(COMMANDS[cmd_name].module_name)
         found = module.commands[cmd_name] if hasattr(module, "commands") else module.command
         return found if isinstance(found, click.Command) else None
 

@@ -12,6 +12,8 @@ import textwrap
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
+from pydantic import BaseModel
+
 from controller.spec.defaults_file import NOT_SHARED
 from controller.spec.editor_schema import with_inheritance
 from controller.spec.model.base import SpecModel, field_aliases
@@ -78,11 +80,11 @@ def complete_schema() -> dict[str, Json]:
     }
 
 
-def field_descriptions(model: type[SpecModel]) -> dict[str, str]:
+def field_descriptions(model: type[BaseModel]) -> dict[str, str]:
     """Return the docstring of each field of ``model``, including inherited ones, by alias."""
     descriptions: dict[str, str] = {}
     for above in reversed(model.__mro__):
-        if issubclass(above, SpecModel) and above is not SpecModel:
+        if issubclass(above, BaseModel) and above is not BaseModel:
             descriptions |= _own_descriptions(above)
     return {
         alias: descriptions[name]
@@ -91,7 +93,7 @@ def field_descriptions(model: type[SpecModel]) -> dict[str, str]:
     }
 
 
-def _own_descriptions(model: type[SpecModel]) -> dict[str, str]:
+def _own_descriptions(model: type[BaseModel]) -> dict[str, str]:
     tree = ast.parse(textwrap.dedent(inspect.getsource(model)))
     body = cast("ast.ClassDef", tree.body[0]).body
     descriptions: dict[str, str] = {}

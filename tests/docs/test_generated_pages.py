@@ -11,6 +11,7 @@ import pytest
 from controller.cli.output.exit_codes import Exit
 from controller.spec import values
 from tests.docs.commands_reference import commands_reference
+from tests.docs.config_reference import config_reference
 from tests.docs.generated import check_page, check_parts
 from tests.docs.pages import ROOT, rows
 from tests.docs.reference_tables import TABLES
@@ -30,7 +31,11 @@ UNUSED = {
 
 @pytest.mark.parametrize(
     ("page", "make"),
-    [("reference/spec.md", spec_reference), ("reference/commands.md", commands_reference)],
+    [
+        ("reference/spec.md", spec_reference),
+        ("reference/commands.md", commands_reference),
+        ("reference/config.md", config_reference),
+    ],
 )
 def test_page_is_current(page: str, make: Callable[[], str]) -> None:
     """The page is up to date; EVENKEEL_UPDATE_GOLDEN=1 rewrites it."""

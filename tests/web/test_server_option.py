@@ -346,7 +346,6 @@ def test_other_servers_are_rejected(shell: Shell, answer: bytes, reason: str) ->
 def test_control_characters_are_escaped(shell: Shell) -> None:
     """Control characters in a response do not reach the terminal."""
     body = "red \x1b[31m\x07 words"
-    answer = f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def respond() -> None:
@@ -354,8 +353,10 @@ def test_control_characters_are_escaped(shell: Shell) -> None:
                 while True:
                     connection, _ = server.accept()
                     with connection:
-                        connection.recv(65_536)
-                        connection.sendall(answer)
+                        is_list = b"/fleets?" in connection.recv(65_536)
+                        text = '{"items": [{"name": "web"}]}' if is_list else body
+                        head = f"HTTP/1.1 200 OK\r\nContent-Length: {len(text)}\r\n\r\n"
+                        connection.sendall((head + text).encode())
 
         thread = threading.Thread(target=respond)
         thread.start()

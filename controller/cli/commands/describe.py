@@ -1,4 +1,4 @@
-"""``evenkeel describe``: shows the details of one fleet."""
+"""``evenkeel describe``: shows the details of one fleet or VM."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from controller.cli.options.definitions import (
 )
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.output_format import FormType
-from controller.cli.options.parsing import read_name, read_query
+from controller.cli.options.parsing import read_query, read_subject
 from controller.cli.options.prices import prices_option
 from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
@@ -22,18 +22,21 @@ from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 
 _HELP = """Show the details of a fleet: spec, status, conditions, SLA, blocked and
-planned changes, instances and events.
+planned changes, VMs and events. For a VM, the same as explain.
 
 \b
 Examples:
   evenkeel describe web
+  evenkeel describe web/web-000003
   evenkeel describe web --server http://127.0.0.1:8080
   evenkeel describe web -o jsonpath='{.status.summary}'
 """
 
 
 @click.command("describe", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
-@click.argument("name", callback=read_name, shell_complete=complete_fleets)
+@click.argument(
+    "name", metavar="FLEET | [FLEET/]VM", callback=read_subject, shell_complete=complete_fleets
+)
 @click.option(
     "--query",
     metavar="JMESPATH",

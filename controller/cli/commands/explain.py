@@ -1,4 +1,4 @@
-"""``evenkeel explain``: explains the plan for a fleet or an instance."""
+"""``evenkeel explain``: explains the plan for a fleet or a VM, a field, or an error."""
 
 from __future__ import annotations
 
@@ -21,26 +21,30 @@ if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.output.printer import Printer
 
-_HELP = """Explain what is planned for a fleet or an instance, and why.
+_HELP = """Explain what is planned for a fleet or a VM and why, a field of specs, or the
+code of an error.
 
-For an instance: whether it can be deleted, what prevents that, the planned
-change with its reason, and the alternative to it. For a deleted instance, from
-the audit trail: when, why, on whose edit, by which process and plan, and what
-replaced it. For the code of an error in a spec: what it means, and what to do.
+For a VM: whether it can be deleted, what prevents that, the planned change
+with its reason, and the alternative to it. For a deleted VM, from the audit
+trail: when, why, on whose edit, by which process and plan, and what replaced
+it. Its fleet can be left out if no other fleet has a VM of that name.
 
 \b
 Examples:
   evenkeel explain web
-  evenkeel explain web/web-000003
+  evenkeel explain web-000003
+  evenkeel explain web/web-000003 --server http://127.0.0.1:8080
+  evenkeel explain spec.update
   evenkeel explain EK0605
-  evenkeel explain web --server http://127.0.0.1:8080
 """
+
+_FIELD = re.compile(r"(?:(?:fleets?)?\.)?((?:spec|metadata)(?:\.[^/]*)?|apiversion|kind)")
 
 
 @click.command("explain", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
 @click.argument(
     "subject",
-    metavar="FLEET[/INSTANCE] | CODE",
+    metavar="FLEET | [FLEET/]VM | FIELD | CODE",
     callback=read_subject,
     shell_complete=complete_fleets,
 )
@@ -65,10 +69,14 @@ def command(
 
         if server is None or is_code(subject):
             return explain_code(subject.upper(), printer)
-    if "/" not in subject and (server or subject not in names_in(paths)):
-        from controller.cli.handlers.find_vm import with_fleet
+    if (field := _FIELD.fullmatch(subject)) and subject not in names_in(paths):
+        from controller.cli.handlers.explain_field import explain_field
 
-        subject = with_fleet(subject, paths, source, server)
+        return explain_field(field[1], printer)
+    if "/" not in subject:
+        from controller.cli.handlers.find_vm import find_subject
+
+        subject = "/".join(filter(None, find_subject(subject, paths, source, server)))
     if server is not None:
         from controller.cli.handlers.daemon_describe import explain_at
 

@@ -16,10 +16,10 @@ from controller.cli.options.durations import Seconds
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.output_format import FormType
 from controller.cli.options.parsing import (
-    read_names,
     read_path,
     read_query,
     read_selector,
+    read_subjects,
     read_types,
 )
 from controller.cli.options.server import server_option
@@ -42,7 +42,8 @@ FORMS = FormType(("text", "wide", "name", "json", "yaml", "tsv"), columns=True)
 
 _HELP = """List fleets, instances or events.
 
-FLEET selects fleets by name. READY counts the VMs that run, UPDATED those that
+NAME selects a fleet or, for vms, also a VM or FLEET/VM.
+READY counts the VMs that run, UPDATED those that
 have the current template and VM sizes, SPREAD the VMs in each zone or fault
 domain. VMs that are being deleted or replaced do not count. AGE is that of the
 oldest VM. Templates, --query and --sort-by apply to the output of -o json:
@@ -74,7 +75,7 @@ class KindType(click.Choice[str]):
 @click.command("get", cls=StrictCommand, help=_HELP, epilog=SHORT_EXIT_CODES)
 @click.argument("kind", type=KindType(KINDS))
 @click.argument(
-    "names", nargs=-1, metavar="[FLEET]...", callback=read_names, shell_complete=complete_fleets
+    "names", nargs=-1, metavar="[NAME]...", callback=read_subjects, shell_complete=complete_fleets
 )
 @click.option(
     "--no-headers", is_flag=True, envvar="EVENKEEL_NO_HEADERS", help="Print no column headers."
@@ -149,7 +150,7 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Fetch the items and print them."""
-    from controller.cli.handlers.fetch_items import ViewRequest
+    from controller.cli.handlers.fetch_items import ViewRequest, with_named_vms
     from controller.cli.handlers.get import get
     from controller.cli.handlers.print_items import PrintOptions
     from controller.cli.handlers.watch_fleets import watch_fleets
@@ -162,6 +163,7 @@ def command(  # noqa: PLR0913 -- one for each option
     request = ViewRequest(
         kind, names, paths, source, server, selector, types, trail, ports, addresses
     )
+    request = with_named_vms(request) if kind == "instances" else request
     printing = PrintOptions(form, not no_headers, sort_by, query)
     if watch:
         return watch_fleets(request, printing, printer, interval)

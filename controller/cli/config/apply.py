@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from controller.cli.config.config_file import NO_FILE, SYSTEM_FILE, read_config
+from controller.cli.config.settings import SAME_SETTINGS
 from controller.cli.output.diagnostics import render_text
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.formats.redact import redact_text
@@ -36,7 +37,8 @@ def configure(context: click.Context, named: str | None) -> None:
         )
     if named is None:
         click.echo(f"evenkeel: settings from {path}", err=True)
-    context.default_map = config.defaults
+    borrowed = {name: config.defaults.get(other, {}) for name, other in SAME_SETTINGS.items()}
+    context.default_map = config.defaults | borrowed
     context.meta["evenkeel.config"] = config
     context.meta["evenkeel.config_path"] = path
 

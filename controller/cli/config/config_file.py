@@ -54,7 +54,7 @@ NO_FILE = "none"
 METRICS, NOTIFY = "metrics", "notify"
 _WAVES = ("waves", "maxFleetsRolling")
 _COSTS = ("budgets", "paid")
-_DEFINITIONS = (*_WAVES, *_COSTS, config_hooks.KEY, METRICS, NOTIFY)
+DEFINITIONS = (*_WAVES, *_COSTS, config_hooks.KEY, METRICS, NOTIFY)
 
 
 @dataclass(slots=True)
@@ -132,7 +132,7 @@ class _Reader:
         own: list[tuple[tuple[str, ...], MappingNode]] = []
         for key, node in root.entries.items():
             known = [one for one in self._settings if one.key == key]
-            if key in _DEFINITIONS:
+            if key in DEFINITIONS:
                 self._definitions(key, node)
             elif known and not isinstance(node, MappingNode):
                 self._take(known, node)
@@ -214,7 +214,7 @@ class _Reader:
             known += [one[len(path)] for one in self._commands if one[: len(path)] == path != one]
         else:
             known = [one.key for one in self._settings] + [one[0] for one in self._commands]
-            known += _DEFINITIONS
+            known += DEFINITIONS
         names = tuple(dict.fromkeys(known))
         meant = closest_field(key, names)
         remedy = (
@@ -222,7 +222,7 @@ class _Reader:
             if meant
             else f"`{shell_command('--config', NO_FILE, 'config', 'view')}` lists all settings"
         )
-        if key in _DEFINITIONS:
+        if key in DEFINITIONS:
             remedy = f"{key} apply to all commands: move them to the top level"
         if key in {NOTIFY, *_WAVES, *_COSTS}:
             remedy = f"move `{key}` to the top level"

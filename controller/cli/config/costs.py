@@ -40,20 +40,25 @@ def _check_size(name: str) -> str:
     return name
 
 
-class _Budget(ConfigModel):
+class BudgetSettings(ConfigModel):
+    """A limit for the sum of several fleets. Each budget that matches a fleet applies."""
+
     match: Annotated[
         str,
         needs("a label selector", 'write `env=dev`, or `""` for all fleets'),
         AfterValidator(str.strip),
         AfterValidator(check_selector),
     ]
+    """Label selector, as in `get -l`; `""` selects all fleets."""
     max_hourly_cost: Annotated[
         float,
         Field(gt=0, le=MAX_AMOUNT),
         needs(f"a number above 0, up to {MAX_AMOUNT}", "the currency is that of the price file"),
     ]
+    """Highest sum of list prices per hour, in the currency of the price file."""
 
     def to_budget(self) -> CostBudget:
+        """Return the budget."""
         return CostBudget(
             parse_selector(self.match),
             self.match,
@@ -61,12 +66,18 @@ class _Budget(ConfigModel):
         )
 
 
-class _Paid(ConfigModel):
+class PaidSettings(ConfigModel):
+    """A reservation. New Regular VMs get its size first, until `count` of them run in the region."""
+
     size: Annotated[Text, AfterValidator(_check_size)]
+    """VM size, such as `Standard_D4s_v5`."""
     region: Text
+    """Azure region, such as `westeurope`."""
     count: Annotated[int, between(1, MAX_COUNT)]
+    """Number of reserved VMs, for all fleets together."""
 
     def to_paid_size(self) -> PaidSize:
+        """Return the paid size."""
         return PaidSize(self.size, "".join(self.region.split()).lower(), self.count)
 
 
@@ -81,9 +92,9 @@ def read_costs(
         return before, [Problem(Code.WRONG_TYPE, words, node.span, help=_EXAMPLES[key])]
     policy = before or CostPolicy()
     if key == "paid":
-        paid, problems = _entries(_Paid, key, node)
+        paid, problems = _entries(PaidSettings, key, node)
         return replace(policy, paid=tuple(entry.to_paid_size() for entry in paid)), problems
-    budgets, problems = _entries(_Budget, key, node)
+    budgets, problems = _entries(BudgetSettings, key, node)
     return replace(policy, budgets=tuple(entry.to_budget() for entry in budgets)), problems
 
 

@@ -44,17 +44,25 @@ _EXCLUSIVE = (
 )
 
 
-class _Hook(ConfigModel):
-    """Its fields have the names of those of ``HookDefinition``."""
+class HookSettings(ConfigModel):
+    """A hook has either `command` or `url`."""
 
     command: Command = ()
+    """Program and arguments. It runs without a shell, in the directory of the config file."""
     url: PrivateUrl = ""
+    """Gets a POST request, without proxy and redirects. `http` is allowed for loopback only."""
     timeout_seconds: Timeout = MAX_SECONDS
+    """Time for one call. Then a command is killed, with its process group."""
     quiet_seconds: Annotated[int, between(0, MAX_QUIET_SECONDS)] = 0
+    """How long the hook must keep answering done before that counts."""
     pass_env: Variables = ()
+    """Variables that the command gets besides `PATH`, `HOME`, `USER`, `LOGNAME`, `LANG`, `LC_ALL`, `TZ` and `TMPDIR`."""
     token_file: Text = ""
+    """With `url`: file with a token, sent as `Authorization: Bearer`. It is read for each call."""
     token_env: Variable = ""
+    """Variable with the token, in place of `tokenFile`."""
     ca_file: Text = ""
+    """CA certificate of the server, in place of those of the system."""
 
 
 def read_hooks(node: Node, directory: Path) -> tuple[dict[str, HookDefinition], list[Problem]]:
@@ -68,6 +76,7 @@ def read_hooks(node: Node, directory: Path) -> tuple[dict[str, HookDefinition], 
         hook, found = _hook(name, table, node.keys[name])
         problems += found
         if hook and not found:
+            # Both have the same fields.
             hooks[name] = HookDefinition(directory=directory, **hook.model_dump())
     return hooks, problems
 
@@ -88,7 +97,7 @@ def _masked(found: re.Match[str]) -> str:
     return found[1] + "*" * len(found[2])
 
 
-def _hook(name: str, table: Node, span: Span) -> tuple[_Hook | None, list[Problem]]:
+def _hook(name: str, table: Node, span: Span) -> tuple[HookSettings | None, list[Problem]]:
     if not NAME.fullmatch(name):
         words = "the name of a hook must have 1 to 63 letters, digits, `-` or `_`"
         return None, [Problem(Code.HOOK, words, span)]
@@ -96,8 +105,8 @@ def _hook(name: str, table: Node, span: Span) -> tuple[_Hook | None, list[Proble
     if not isinstance(table, MappingNode):
         example = f"write `{name}: {{command: [/path/to/program]}}`"
         return None, [Problem(Code.WRONG_TYPE, needs, span, help=example)]
-    allowed = f"a hook has {', '.join(_Hook.allowed_keys())}"
-    hook = validate(_Hook, table, f"of hook `{name}`", allowed)
+    allowed = f"a hook has {', '.join(HookSettings.allowed_keys())}"
+    hook = validate(HookSettings, table, f"of hook `{name}`", allowed)
     problems = [*_conflicts(table), *hook.problems]
     if not problems and not {"command", "url"} & table.keys.keys():
         problems.append(Problem(Code.MISSING_FIELD, needs, span))

@@ -105,7 +105,7 @@ _Label = Annotated[
     str,
     Field(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$"),
     needs(
-        "the label or dimension that names the members",
+        "the label or dimension that names the VMs",
         "write `instance` for Prometheus, or `VMName` for a scale set in Azure Monitor",
     ),
 ]
@@ -115,18 +115,21 @@ _Fleets = Annotated[
 ]
 
 
-class _Metric(ConfigModel):
-    """The settings that every source has."""
+class MetricSettings(ConfigModel):
+    """A metric has the keys of exactly one source, and can have these."""
 
     average: _Flag = False
+    """The source has one value, the average of the VMs. Without this and `perMember`, its value is the total of the fleet."""
     fleets: _Fleets = ()
+    """The fleets that may use the metric, each as `NAME`, `GROUP/NAME` or the id of its scale set. Absent: all."""
     timeout_seconds: Timeout = DEFAULT_TIMEOUT_SECONDS
+    """Time for one read. Then a program is killed, with its process group."""
 
     @field_validator("per_member", check_fields=False)
     @classmethod
     def _excludes_average(cls, per_member: object, info: ValidationInfo) -> object:
         if per_member and info.data.get("average"):
-            remedy = "remove `average`: the values of members are averaged anyway"
+            remedy = "remove `average`: the values of VMs are averaged anyway"
             raise ConflictError("average", "`average` cannot be combined with `perMember`", remedy)
         return per_member
 
@@ -135,13 +138,21 @@ class _Metric(ConfigModel):
         """Return the metric. ``directory`` is that of the config file."""
 
 
-class _Prometheus(_Metric):
+class _Prometheus(MetricSettings):
+    """A query to Prometheus."""
+
     prometheus: _Url
+    """URL of the server, without `/api/v1`. It gets POST requests, without proxy and redirects."""
     query: Annotated[_Template, AfterValidator(_check_query)]
+    """PromQL with one series as its result, or with `perMember` one for each VM. Placeholders must be between quotes."""
     per_member: _Label = ""
+    """The label that names the VM."""
     token_file: Text = ""
+    """File with a token, sent as `Authorization: Bearer`. It is read for each request. Needs `https`, except on loopback."""
     token_env: Variable = ""
+    """Variable with the token, in place of `tokenFile`."""
     ca_file: Text = ""
+    """CA certificate of the server, in place of those of the system."""
 
     @field_validator("token_env")
     @classmethod
@@ -174,13 +185,21 @@ class _PrometheusWithToken(_Prometheus):
     prometheus: Annotated[_Url, AfterValidator(_check_url_for_token)]
 
 
-class _AzureMonitor(_Metric):
+class _AzureMonitor(MetricSettings):
+    """A metric of Azure Monitor."""
+
     azure_monitor: Annotated[_Template, AfterValidator(_check_resource)]
+    """ARM id of the resource; `"{set}"` for the scale set."""
     metric: Text
+    """Its name, as `az monitor metrics list-definitions --resource ID` shows it. It must have a time grain of one minute."""
     aggregation: Annotated[Text, AfterValidator(_check_aggregation)]
+    """`Average`, `Total`, `Maximum`, `Minimum` or `Count`, over one minute."""
     namespace: Text = ""
+    """Only for custom metrics."""
     filter: _Template = ""
+    """A filter on dimensions, such as `FrontendPort eq '443'`."""
     per_member: _Label = ""
+    """The dimension that names the VM, such as `VMName`."""
 
     def to_definition(self, directory: Path) -> MetricDefinition:
         return MetricDefinition(
@@ -197,9 +216,13 @@ class _AzureMonitor(_Metric):
         )
 
 
-class _File(_Metric):
+class _File(MetricSettings):
+    """A JSON file."""
+
     file: _Template
+    """Its path. Replace the file by renaming, so that it is never half written."""
     per_member: _Flag = False
+    """It has a value for each VM."""
 
     def to_definition(self, directory: Path) -> MetricDefinition:
         return MetricDefinition(
@@ -212,10 +235,15 @@ class _File(_Metric):
         )
 
 
-class _Exec(_Metric):
+class _Exec(MetricSettings):
+    """A program that prints JSON."""
+
     exec: Annotated[Command, AfterValidator(_check_program)]
+    """Program and arguments. It runs without a shell, in the directory of the config file, and must end with exit code 0."""
     pass_env: Variables = ()
+    """Variables that the program gets besides those of a hook."""
     per_member: _Flag = False
+    """It prints a value for each VM."""
 
     def to_definition(self, directory: Path) -> MetricDefinition:
         access = HookDefinition(
@@ -233,7 +261,7 @@ class _Exec(_Metric):
         )
 
 
-_MODELS: Mapping[str, type[_Metric]] = {
+SOURCES: Mapping[str, type[MetricSettings]] = {
     "prometheus": _Prometheus,
     "azureMonitor": _AzureMonitor,
     "file": _File,
@@ -256,14 +284,14 @@ def read_metrics(node: Node, directory: Path) -> tuple[dict[str, MetricDefinitio
     return metrics, problems
 
 
-def _metric(name: str, table: Node, span: Span) -> tuple[_Metric | None, list[Problem]]:
+def _metric(name: str, table: Node, span: Span) -> tuple[MetricSettings | None, list[Problem]]:
     if not NAME.fullmatch(name):
         words = "the name of a metric must have 1 to 63 letters, digits, `-` or `_`"
         return None, [Problem(Code.UNKNOWN_VALUE, words, span)]
     keys = table.keys if isinstance(table, MappingNode) else {}
-    kinds = [key for key in keys if key in _MODELS]
+    kinds = [key for key in keys if key in SOURCES]
     if not isinstance(table, MappingNode) or not kinds:
-        meant = next(filter(None, (closest_field(key, tuple(_MODELS)) for key in keys)), None)
+        meant = next(filter(None, (closest_field(key, tuple(SOURCES)) for key in keys)), None)
         example = f"write `{name}: {{file: /path/to/value.json}}`"
         remedy = f"did you mean `{meant}`?" if meant else example
         words = f"metric `{name}` needs {_SOURCES}"
@@ -271,10 +299,10 @@ def _metric(name: str, table: Node, span: Span) -> tuple[_Metric | None, list[Pr
     if len(kinds) > 1:
         words = f"`{kinds[1]}` cannot be combined with `{kinds[0]}`"
         return None, [Problem(Code.FIELDS_EXCLUDE, words, keys[kinds[1]])]
-    model = _MODELS[kinds[0]]
+    model = SOURCES[kinds[0]]
     if model is _Prometheus and ("tokenFile" in keys or "tokenEnv" in keys):
         model = _PrometheusWithToken
-    common = _Metric.allowed_keys()
+    common = MetricSettings.allowed_keys()
     own = [key for key in model.allowed_keys() if key not in common]
     allowed = f"a metric from `{kinds[0]}` has {', '.join((*own, *common))}"
     metric = validate(model, table, f"of metric `{name}`", allowed)

@@ -52,20 +52,32 @@ def _events(words: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(_choice(word, [kind.value for kind in Kind]) for word in words)
 
 
-class _Receiver(ConfigModel):
+class ReceiverSettings(ConfigModel):
+    """A receiver has either `url` or `urlEnv`."""
+
     url: PrivateUrl = ""
+    """Gets POST requests, without proxy and redirects. `http` is allowed for loopback only."""
     url_env: Variable = ""
+    """Variable with the URL, which is often a secret."""
     format: Annotated[Text, AfterValidator(_format)] = Format.JSON
+    """`Json`, `Slack` (incoming webhook), `Teams` (webhook of a workflow) or `PagerDuty` (Events API v2)."""
     events: Annotated[
         Words, needs("a list of texts", "write `[RolledBack, Stalled]`"), AfterValidator(_events)
     ] = ()
+    """The events that it gets, such as `RolledBack` and `Stalled`. Absent: all."""
     selector: Annotated[Text, AfterValidator(check_selector)] = ""
+    """Only fleets with these labels, as in `get -l`, and those whose labels are unknown because their spec was never valid."""
     timeout_seconds: Timeout = MAX_SECONDS
+    """Time for one request."""
     token_file: Text = ""
+    """File with a token: the integration key, which `PagerDuty` needs, or else sent as `Authorization: Bearer`."""
     token_env: Variable = ""
+    """Variable with the token, in place of `tokenFile`."""
     ca_file: Text = ""
+    """CA certificate of the server, in place of those of the system."""
 
     def to_receiver(self, directory: Path) -> Receiver:
+        """Return the receiver. ``directory`` is that of the config file."""
         access = HookDefinition(
             url=self.url,
             timeout_seconds=self.timeout_seconds,
@@ -99,15 +111,15 @@ def read_receivers(node: Node, directory: Path) -> tuple[dict[str, Receiver], li
     return receivers, problems
 
 
-def _receiver(name: str, table: Node, span: Span) -> tuple[_Receiver | None, list[Problem]]:
+def _receiver(name: str, table: Node, span: Span) -> tuple[ReceiverSettings | None, list[Problem]]:
     if not NAME.fullmatch(name):
         words = "the name of a receiver must have 1 to 63 letters, digits, `-` or `_`"
         return None, [Problem(Code.UNKNOWN_VALUE, words, span)]
     if not isinstance(table, MappingNode):
         words = f"receiver `{name}` needs a mapping of settings"
         return None, [Problem(Code.WRONG_TYPE, words, span, help=_EXAMPLE)]
-    allowed = f"a receiver has {', '.join(_Receiver.allowed_keys())}"
-    receiver = validate(_Receiver, table, f"of receiver `{name}`", allowed)
+    allowed = f"a receiver has {', '.join(ReceiverSettings.allowed_keys())}"
+    receiver = validate(ReceiverSettings, table, f"of receiver `{name}`", allowed)
     if receiver.model is None:
         return None, receiver.problems
     return receiver.model, list(_incomplete(name, table, span, Format(receiver.model.format)))

@@ -31,6 +31,9 @@ _NO_SETTINGS = frozenset(
 )
 """The same, by command, where the key has another meaning in a config file."""
 
+SAME_SETTINGS = {"plan": "reconcile"}
+"""Commands that have the settings of another one. Otherwise a plan could be for other fleets than the change."""
+
 _OF_ONE_FLEET = {
     "import": {
         "all",
@@ -96,7 +99,7 @@ def _below(group: click.Group, context: click.Context, path: tuple[str, ...]) ->
         command = group.get_command(context, name)
         if isinstance(command, click.Group):
             yield from _below(command, context, (*path, name))
-        elif command is not None:
+        elif command is not None and name not in SAME_SETTINGS:
             for option in command.params:
                 if isinstance(option, click.Option) and _is_setting(name, key_of(option)):
                     yield Setting((*path, name), key_of(option), option, command)

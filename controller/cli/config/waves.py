@@ -21,21 +21,29 @@ MAX_FLEETS = 10_000
 _EXAMPLE = 'write `waves: [{match: env=dev, bakeHours: 24}, {match: ""}]`'
 
 
-class _Wave(ConfigModel):
+class WaveSettings(ConfigModel):
+    """Fleets that roll out before those of later waves."""
+
     match: Annotated[
         str,
         needs("a label selector", 'write `env=dev`, or `""` for all other fleets'),
         AfterValidator(str.strip),
         AfterValidator(check_selector),
     ]
+    """Label selector, as in `get -l`; `""` selects all. A fleet is in the first wave that selects it, otherwise after the last."""
     bake_hours: Annotated[int, between(0, MAX_BAKE_HOURS)] = 0
+    """How long all fleets of the wave must have been done before a later wave begins."""
 
     def to_wave(self) -> Wave:
+        """Return the wave."""
         return Wave(parse_selector(self.match), timedelta(hours=self.bake_hours), self.match)
 
 
-class _Limit(ConfigModel):
+class RollingLimit(ConfigModel):
+    """A key at the top level. Without it, there is no limit."""
+
     max_fleets_rolling: Annotated[int, between(1, MAX_FLEETS)]
+    """How many fleets roll out at once. One whose rollout has failed or was undone counts for 24 hours, or until its next edit."""
 
 
 def read_policy(key: str, node: Node, before: Policy | None) -> tuple[Policy | None, list[Problem]]:
@@ -44,7 +52,7 @@ def read_policy(key: str, node: Node, before: Policy | None) -> tuple[Policy | N
         return before, []
     policy = before or Policy()
     if key != "waves":
-        limit = validate(_Limit, MappingNode(node.span, {key: node}))
+        limit = validate(RollingLimit, MappingNode(node.span, {key: node}))
         if limit.model is None:
             return before, limit.problems
         return replace(policy, max_rolling=limit.model.max_fleets_rolling), []
@@ -69,7 +77,7 @@ def _wave(table: Node, problems: list[Problem]) -> Wave | None:
             Problem(Code.WRONG_TYPE, "a wave needs a mapping", table.span, help=_EXAMPLE)
         )
         return None
-    wave = validate(_Wave, table, "of a wave", "a wave has match and bakeHours")
+    wave = validate(WaveSettings, table, "of a wave", "a wave has match and bakeHours")
     problems += wave.problems
     if wave.missing:
         remedy = 'write a label selector, or `match: ""` for all other fleets'

@@ -16,6 +16,7 @@ from controller.cli.output.explain_text import (
 )
 from controller.cli.output.history_text import deletions_text
 from controller.cli.output.suggested_command import suggested_command
+from controller.core.acceptance.labels import creator_of
 from controller.core.audit.deletions import Presence, Sighting
 from controller.core.audit.records import Excerpt
 from controller.engine.audit.deletion_lookup import (
@@ -81,6 +82,7 @@ def explain(request: ExplainRequest) -> int:
 def _explain_from_trail(request: ExplainRequest, why: str) -> bool:
     """Explain a VM of a fleet without a spec or an observation. Return False if the trail has no deletion of it."""
     fleet, _, name = request.subject.rpartition("/")
+    fleet = fleet or creator_of(name)
     if not fleet:
         return False
     shared = _read_shared(request.source, fleet, name)

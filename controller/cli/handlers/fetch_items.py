@@ -7,9 +7,11 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from controller.cli.handlers.daemon_client import Server, known_fleets, objects, reasons_in
+from controller.cli.handlers.find_vm import find_subject
 from controller.cli.handlers.observe_fleets import observe_fleets
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.list_items import items_of
+from controller.core.acceptance.labels import forms_of
 from controller.core.acceptance.selector import Selector
 from controller.engine.system.clock import WallClock
 from controller.formats.views.missing_fleets import missing_sentences, outdated_sentences
@@ -40,6 +42,14 @@ class ViewRequest:
     trail: Path | None = None
     ports: bool = False
     addresses: bool = False
+    subjects: tuple[tuple[str, str], ...] = ()
+    """The names as pairs of a fleet and a VM, which is empty for a whole fleet."""
+
+    def wants(self, item: Item) -> bool:
+        """Whether an item of one of the selected fleets is to be listed."""
+        fleet, name = str(item.get("fleet")), str(item.get("name")).lower()
+        named = [vm for one, vm in self.subjects if _is_same_fleet(one, fleet)]
+        return not named or "" in named or name in named
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +70,21 @@ class ViewResult:
     def gaps(self) -> list[str]:
         """Sentences that name the missing and the outdated fleets."""
         return missing_sentences(self.missing.items()) + outdated_sentences(self.outdated.items())
+
+
+def with_named_vms(request: ViewRequest) -> ViewRequest:
+    """Return a request for VMs whose names may be those of single VMs. Raises ``CommandError``."""
+    where = (request.paths, request.source, request.server)
+    found = tuple(find_subject(name, *where) for name in request.names)
+    return replace(request, names=tuple(fleet for fleet, _ in found), subjects=found)
+
+
+def _is_same_fleet(given: str, label: str) -> bool:
+    """Whether two names can mean one fleet. Each can be with or without the group."""
+    both_have_group = "/" in given and "/" in label
+    return given == label or (
+        not both_have_group and given.rpartition("/")[2] == label.rpartition("/")[2]
+    )
 
 
 def fetch_items(request: ViewRequest, printer: Printer) -> ViewResult:
@@ -87,7 +112,7 @@ def _from_provider(request: ViewRequest, printer: Printer) -> ViewResult:
         ports=request.ports,
         addresses=request.addresses,
     )
-    items = items_of(request.kind, result.fleet_views, result.unseen)
+    items = list(filter(request.wants, items_of(request.kind, result.fleet_views, result.unseen)))
     return ViewResult(tuple(items), result.now, result.code)
 
 
@@ -118,7 +143,7 @@ def fetch_pages(request: ViewRequest, url: str) -> Iterator[ViewResult]:
         items = [
             one for one in objects(page["items"]) if names is None or one.get("fleet") in names
         ]
-        yield _result(items, page, names)
+        yield _result(list(filter(request.wants, items)), page, names)
 
 
 def _result(items: Sequence[Item], listing: Item, labels: Container[object] | None) -> ViewResult:
@@ -157,8 +182,7 @@ def _selected(fleets: Sequence[Item], request: ViewRequest) -> list[Item]:
 def _forms(fleet: Item) -> set[str]:
     """Return how a fleet can be called: ``NAME``, ``GROUP/NAME``, or its scale set's id, which can be its label."""
     name, scale_set = str(fleet.get("name")), str(fleet.get("scaleSet", ""))
-    group = scale_set.partition("/resourcegroups/")[2].partition("/")[0]
-    return {name, f"{group}/{name}", scale_set, str(fleet.get("label", name))}
+    return {*forms_of(name, scale_set), str(fleet.get("label", name))}
 
 
 def _labels(fleet: Item) -> dict[str, str] | None:

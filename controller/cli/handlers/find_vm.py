@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.cli.handlers.daemon_client import Server, known_fleets, objects, reasons_in
 from controller.cli.handlers.load_specs import forms_of, read_specs
 from controller.cli.handlers.observe_fleets import Prepared, observe_prepared
 from controller.cli.handlers.open_provider import open_provider
+from controller.cli.options.fleet_names import names_in
 from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.acceptance import labels
 from controller.core.acceptance.labels import FleetVms, fleet_of_vm
 
 if TYPE_CHECKING:
@@ -27,28 +30,43 @@ def with_fleets(
     """Return pairs of a fleet and a VM, with each empty fleet filled in. Raises ``CommandError``."""
     if all(fleet for fleet, _ in vms):
         return tuple(vms)
-    fleets = _at_daemon(server) if server else _at_provider(read_specs(paths), source)
+    fleets = _fleets(paths, source, server)
     return tuple((fleet or _fleet_of(name, fleets), name) for fleet, name in vms)
 
 
-def with_fleet(
+def find_subject(
     subject: str, paths: Sequence[str], source: ProviderOptions, server: str | None
-) -> str:
-    """Return ``FLEET/VM`` for the name of a VM, and anything else as it is. The name of a fleet takes precedence."""
-    if server:
-        listed = objects(Server(server).listing("fleets", fleet=subject)["items"])
-        if any(subject == one.get("name") for one in listed):
-            return subject
-        fleets = _at_daemon(server)
-    else:
-        specs = read_specs(paths)
-        if any(subject in forms_of(one) for one in specs.fleets):
-            return subject
-        fleets = _at_provider(specs, source)
-    if any(subject == one.name for one in fleets):
-        return subject
-    fleet = _find(subject, fleets)
-    return f"{fleet}/{subject}" if fleet else subject
+) -> tuple[str, str]:
+    """Return the fleet and the VM that ``FLEET``, ``FLEET/VM`` or ``VM`` names. Raises ``CommandError``.
+
+    The VM is empty for a fleet, whose name takes precedence, and for what is not found.
+    """
+    if not server and subject in names_in(paths):
+        return subject, ""
+    is_fleet = partial(_has_fleet, server) if server else _forms(read_specs(paths)).__contains__
+    fleet, slash, name = subject.rpartition("/")
+    if is_fleet(subject):
+        return subject, ""
+    if slash:
+        return (fleet, name) if is_fleet(fleet) else (subject, "")
+    fleet = _find(name, _fleets(paths, source, server))
+    return (fleet, name) if fleet else (subject, "")
+
+
+def _forms(specs: Loaded) -> set[str | None]:
+    valid = {form for one in specs.fleets for form in forms_of(one)}
+    return {*valid, *(one.name for one in specs.broken)}
+
+
+def _has_fleet(url: str, name: str) -> bool:
+    listed = objects(Server(url).listing("fleets", fleet=name)["items"])
+    return any(
+        name in labels.forms_of(str(one.get("name")), str(one.get("scaleSet"))) for one in listed
+    )
+
+
+def _fleets(paths: Sequence[str], source: ProviderOptions, server: str | None) -> list[FleetVms]:
+    return _at_daemon(server) if server else _at_provider(read_specs(paths), source)
 
 
 def _fleet_of(name: str, fleets: Sequence[FleetVms]) -> str:
@@ -95,11 +113,11 @@ def _at_daemon(url: str) -> list[FleetVms]:
     names: dict[str, set[str]] = {}
     for vm in objects(vms["items"]):
         names.setdefault(str(vm.get("fleet")), set()).add(str(vm.get("name")).lower())
-    labels = {
+    by_label = {
         str(one.get("label", one.get("name"))): str(one.get("name"))
         for one in objects(fleets["items"])
     }
     return [
         FleetVms(label, name, None if label in missing else frozenset(names.get(label, ())))
-        for label, name in labels.items()
+        for label, name in by_label.items()
     ]

@@ -21,7 +21,8 @@ _NO_EVENT_HISTORY = "events are read from the current state; no history is kept 
 def get(request: ViewRequest, printing: PrintOptions, printer: Printer) -> int:
     """Fetch the items once, print them and return the exit code. Raises ``CommandError``, also if fleets are missing."""
     kind, server = request.kind, request.server
-    if server is not None and kind == "instances" and printing.can_stream:
+    vms = [vm for _, vm in request.subjects if vm]
+    if server is not None and kind == "instances" and printing.can_stream and not vms:
         _check_complete(print_pages(kind, fetch_pages(request, server), printing, printer), printer)
         return Exit.DONE
     result = fetch_items(request, printer)
@@ -29,6 +30,9 @@ def get(request: ViewRequest, printing: PrintOptions, printer: Printer) -> int:
     if kind == "events" and server is None and request.trail is None and printing.is_table:
         printer.message(_NO_EVENT_HISTORY)
     _check_complete([result], printer)
+    listed = {str(one.get("name")).lower() for one in result.items}
+    if result.code == Exit.DONE and (absent := [vm for vm in vms if vm not in listed]):
+        raise CommandError(f"there is no VM {', '.join(absent)}")
     return result.code
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, TextIO
 
+from controller.cli.command_table import COMMANDS
 from controller.cli.config.current import configured_hooks, configured_metrics, configured_receivers
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.handlers.receivers import check_urls, start_notifications
@@ -152,7 +153,8 @@ def run(request: RunRequest) -> int:
         ) as composition,
         without_blocking(sys.stderr) as log_stream,
     ):
-        preload(*OF_DAEMON)
+        # Pages and notifications look up the options of the commands that they suggest.
+        preload(*OF_DAEMON, *(one.module_name for one in COMMANDS.values()))
         composition.preload()
         return composition.run(_Run(request, composition, state, lease).run(log_stream))
 

@@ -40,6 +40,13 @@ def read_subject(_context: click.Context, _parameter: click.Parameter, given: st
     return f"{found[2] or found[4]}/{found[3]}" if found else _without_kind(given)
 
 
+def read_subjects(
+    context: click.Context, parameter: click.Parameter, given: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Return several names, each given as in ``read_subject``."""
+    return tuple(read_subject(context, parameter, one) for one in given)
+
+
 def read_instances(
     context: click.Context, parameter: click.Parameter, given: tuple[str, ...]
 ) -> tuple[tuple[str, str], ...]:
