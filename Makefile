@@ -25,7 +25,7 @@ DAYS ?= 365
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test oldest thorough check fast lint types format schema golden docs simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
+.PHONY: pictures help demo test oldest thorough check fast lint types format schema golden docs simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
 
 help: ## list the everyday targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -103,6 +103,9 @@ golden: $(STAMP) ## update golden files and generated pages; check the diff befo
 
 docs: $(STAMP) ## build the manual as a site with search, in site/; fails on a broken link
 	@$(BIN)/mkdocs build
+
+pictures: $(STAMP) browser
+	@$(BIN)/python -m tests.harness.pictures docs/images
 
 clients: $(RUNTIME_STAMP)
 	@tests/harness/clients/az.sh

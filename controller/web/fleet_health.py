@@ -8,28 +8,25 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
-from controller.core.model.reasons import Prevented
-from controller.core.model.suggestions import FLEET, VM, suggest, with_names
 from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe_all
 from controller.core.status.inability import DRY_RUN
 from controller.core.status.spec_match import (
-    AVAILABILITY_UNKNOWN,
     DRAINED,
     INSTANCES_NEED_PERSON,
     will_change,
 )
-from controller.core.status.stalled import ROLLOUT_STUCK
 from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
 from controller.formats.views.phrases import counted
 from controller.formats.views.plan_rows import blocked_sentences, has_later_changes
-from controller.formats.views.remedies import PREVENTED
+from controller.formats.views.remedies import fleet_remedy
 
 if TYPE_CHECKING:
     from controller.core.acceptance.accepted_specs import Freeze
     from controller.core.model.conditions import Condition
     from controller.core.model.steps import Approval, Plan
+    from controller.core.status.status import Status
     from controller.engine.daemon.state_store import FleetState
     from controller.engine.pass_report import PassReport
 
@@ -61,13 +58,6 @@ SYMBOLS = {
     HealthLevel.SUSPENDED: "‖",
 }
 """Shown beside the status, so that the level does not depend on colour alone."""
-
-_REMEDIES = {
-    ROLLOUT_STUCK: f"correct or undo the edit of the spec, or repair the VMs that do not serve; {suggest('rollout resume', FLEET)} ends a pause",
-    DRAINED: f"put the VMs back into service with {suggest('drain --cancel', FLEET, VM)}",
-    AVAILABILITY_UNKNOWN: "check the VMs and the source that does not confirm them; Evenkeel repairs none of them",
-    "ImageMissing": "edit the template, so that it names an image that works",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +147,7 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
     stalled = _condition(state, "Stalled")
     if stalled is not None and stalled.status is ConditionStatus.TRUE:
         next_step = "no changes until this is resolved"
-        remedy = _remedy(state, plan, stalled.reason)
+        remedy = fleet_remedy(state.label, plan, report.status, stalled.reason, stalled.message)
         status = "Rolled back" if stalled.reason == ROLLED_BACK else "Stalled"
         # Scaling and repairs continue.
         next_step = (
@@ -168,7 +158,7 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
         status = "Throttled" if report.verdict is Verdict.THROTTLED else "Request failed"
         return FleetHealth(HealthLevel.WARNING, status, report.error_messages[0])
     if plan.obstacles:
-        return _blocked(state, plan)
+        return _blocked(state, plan, report.status)
     return _progress(state, plan)
 
 
@@ -190,11 +180,11 @@ def _observed_only(state: FleetState) -> FleetHealth:
     return FleetHealth(HealthLevel.SUSPENDED, "Suspended", describe_pause(fleet) if fleet else "")
 
 
-def _blocked(state: FleetState, plan: Plan) -> FleetHealth:
+def _blocked(state: FleetState, plan: Plan, status: Status | None) -> FleetHealth:
     first, *others = blocked_sentences(plan)
     message = f"{first} (and {len(others)} more)" if others else first
     next_step = _changes(state, plan) or "continues automatically once this is resolved"
-    remedy = _remedy(state, plan, plan.obstacles[0].reason)
+    remedy = fleet_remedy(state.label, plan, status, plan.obstacles[0].reason, first)
     return FleetHealth(HealthLevel.WARNING, "Blocked", message, remedy, next_step)
 
 
@@ -250,13 +240,6 @@ def _changes(state: FleetState, plan: Plan) -> str:
         *(f"{count} {text}" for count, text in others),
     ]
     return ", ".join(parts)
-
-
-def _remedy(state: FleetState, plan: Plan, reason: str) -> str:
-    """Return the remedy for the reason of a condition; empty if none is known."""
-    text = PREVENTED[Prevented(reason)] if reason in set(Prevented) else _REMEDIES.get(reason, "")
-    vm = next((one.instance for one in plan.obstacles if one.reason == reason), None)
-    return with_names(text, state.label, vm)
 
 
 def _condition(state: FleetState, name: str) -> Condition | None:

@@ -70,6 +70,24 @@ def test_canary_has_one_number() -> None:
     assert "3 of 3 ready" in visible(page_of(life))
 
 
+def test_bad_rollout_has_one_remedy() -> None:
+    """Page, ``describe`` and ``explain`` each advise once to undo the rollout, and not to restart its canary."""
+    life = bad_rollout()
+    canary = explain_instance_text(life.view, "web-000005", WIDE)
+    for text in (visible(page_of(life)), describe_text(life.view, WIDE), canary):
+        assert text.lower().count("to do:") == text.count("undo the rollout with") == 1
+        assert "restart it" not in text
+
+
+def test_failed_repair_has_one_remedy() -> None:
+    """If a VM is what stalls the fleet, page and ``describe`` have only the remedy for that VM."""
+    life = Lifecycle(repair={"actions": ["Restart"]})
+    life.region.make_unhealthy("web-000001")
+    life.until(lambda _: life.view.summary == "Stalled")
+    for text in (visible(page_of(life)), describe_text(life.view, WIDE)):
+        assert text.lower().count("to do:") == 1
+
+
 def test_event_is_a_short_line() -> None:
     """Each event has a line of at most 100 characters, and its whole message behind it."""
     page = page_of(bad_rollout())

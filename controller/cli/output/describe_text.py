@@ -12,6 +12,7 @@ from controller.cli.output.plan_text import approval_lines, disruption_lines, in
 from controller.cli.output.screen import Paint
 from controller.cli.output.suggested_command import suggested_command
 from controller.cli.output.zone_picture import current_rows, draw
+from controller.core.model.conditions import ConditionStatus
 from controller.core.model.events import EventReason
 from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe_all
@@ -28,6 +29,7 @@ from controller.formats.views.plan_rows import (
     rows_of,
     spread_sentence,
 )
+from controller.formats.views.remedies import fleet_remedy
 from controller.formats.views.scaling_sentences import headline, sentences, warnings
 from controller.formats.views.tables import table
 from controller.spec.values import Autoscale
@@ -252,11 +254,22 @@ def _status(fleet_view: FleetView, screen: Screen, *, frozen: bool) -> list[str]
         [
             ("status", "Frozen" if frozen else fleet_view.summary + suspended),
             ("VMs", fleet_facts(fleet_view).words + fleet_view.last_seen),
+            ("to do", "" if frozen else _remedy(fleet_view)),
             ("spread", spread_sentence(fleet_view.plan.spread)),
         ],
         screen,
     )
     return lines + draw(current_rows(fleet_view.plan, fleet_view.observed_fleet), screen)
+
+
+def _remedy(fleet_view: FleetView) -> str:
+    """Return what ends a stall, unless the section Problems says that."""
+    stalled = next(one for one in fleet_view.conditions if one.type == "Stalled")
+    if stalled.status is not ConditionStatus.TRUE:
+        return ""
+    plan, status = fleet_view.plan, fleet_view.status
+    remedy = fleet_remedy(plan.fleet, plan, status, stalled.reason, stalled.message)
+    return "" if any(one.remedy == remedy for one in status.problems) else remedy
 
 
 def _blocked(fleet_view: FleetView, screen: Screen, command: str, *, frozen: bool) -> list[str]:

@@ -247,8 +247,8 @@ _NOT_REPAIRED: dict[str, tuple[str, str]] = {
         "failed after they had run and may hold data; Evenkeel does not delete them",
     ),
     Phase.STOPPED: (
-        "is stopped; start it again, or delete it to get a new one",
-        "are stopped; start them again, or delete them to get new ones",
+        "is stopped; Evenkeel does not start it",
+        "are stopped; Evenkeel does not start them",
     ),
     Phase.DEGRADED: (
         "is running, but its last operation or an extension failed; Evenkeel does not replace it",
@@ -289,8 +289,16 @@ def _not_repaired(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         names = by_state.get(state)
         if names:
             note = f"{some(names)} {for_one if len(names) == 1 else for_several}"
-            what = suggest("explain", context.fleet.title, names[0] if len(names) == 1 else "")
-            yield f"{note}; {what} says what to do" if state == Phase.UNHEALTHY else note
+            what = (
+                suggest("explain", context.fleet.title, names[0])
+                if len(names) == 1
+                else suggest("describe", context.fleet.title)
+            )
+            yield (
+                f"{note}; {what} says what to do"
+                if state in {Phase.UNHEALTHY, Phase.STOPPED}
+                else note
+            )
 
 
 @once_per_context

@@ -24,7 +24,7 @@ from providers.base import PowerState
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.model.disruptions import Disruption
+    from controller.core.model.disruptions import Disruption, PoolRollout
     from controller.core.model.observed import Member
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -56,11 +56,39 @@ def remedy_of(
         return Remedy("Evenkeel deletes it")
     if phase in FAILED_OR_EVICTED:
         return _of_leaving(fleet, plan, member.name)
+    return _of_kept(fleet, plan, member, phase, now)
+
+
+def _of_kept(fleet: Fleet, plan: Plan, member: Member, phase: Phase, now: datetime) -> Remedy:
     found = _next_step(plan, member, phase, now)
     if found is not None and not found.needs_person:
         return found
+    stuck = _rollout_stopped_by(plan, member, phase)
+    if stuck is not None and (found is None or stuck.cause):
+        # A restart or replacement would bring the same template again.
+        return Remedy(rollout_remedy(fleet.title, stuck), needs_person=True)
     by_hand = _by_hand(fleet, member, phase)
     return Remedy(f"{found.words}. Or {by_hand}" if found else by_hand, needs_person=True)
+
+
+def rollout_remedy(fleet: str, rollout: PoolRollout) -> str:
+    """Return what a person can do about a stuck rollout, and so about the new VMs that stop it."""
+    repair = "repair the VMs that do not serve"
+    if rollout.is_rolled_back:
+        return f"{repair}, or edit the template"
+    resume = f" and run {suggest('rollout resume', fleet)}" if rollout.state == "Paused" else ""
+    return (
+        f"undo the rollout with {suggest('rollout undo', fleet)}, or correct the template. "
+        f"If the template is not the cause, {repair}{resume}"
+    )
+
+
+def _rollout_stopped_by(plan: Plan, member: Member, phase: Phase) -> PoolRollout | None:
+    """The stuck rollout whose new template a VM has; None if there is none."""
+    if phase is Phase.STOPPED or member.adopted or member.name in plan.rolling:
+        return None
+    stuck = (one for one in plan.rollouts if one.stuck and not one.is_rolled_back)
+    return next((one for one in stuck if one.pool == (member.pool or "")), None)
 
 
 def _next_step(plan: Plan, member: Member, phase: Phase, now: datetime) -> Remedy | None:

@@ -6,10 +6,16 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.reasons import Prevented
-from controller.core.model.suggestions import FLEET, VM, suggest
+from controller.core.model.suggestions import FLEET, VM, suggest, with_names
+from controller.core.status.remedies import rollout_remedy
+from controller.core.status.spec_match import AVAILABILITY_UNKNOWN, DRAINED
+from controller.core.status.stalled import ROLLOUT_STUCK
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+    from controller.core.model.steps import Plan
+    from controller.core.status.status import Status
 
 PREVENTED: Mapping[Prevented, str] = {
     Prevented.LOCKED: "remove the lock, if you may",
@@ -95,3 +101,27 @@ FROZEN: Mapping[FreezeReason, str] = {
     FreezeReason.NAME_MOVED: "restore the id, choose another name, or approve the change",
 }
 """The remedy for each reason that freezes a fleet."""
+
+_OTHERS = {
+    DRAINED: f"put the VMs back into service with {suggest('drain --cancel', FLEET, VM)}",
+    AVAILABILITY_UNKNOWN: "check the VMs and the source that does not confirm them; Evenkeel repairs none of them",
+    "ImageMissing": "edit the template, so that it names an image that works",
+}
+
+
+def fleet_remedy(fleet: str, plan: Plan, status: Status | None, reason: str, message: str) -> str:
+    """Return the remedy for what stalls or blocks a fleet.
+
+    It is empty if none is known, and if the message is about a VM that has a remedy of its own.
+    """
+    stuck = next((one for one in plan.rollouts if one.stuck), None)
+    if reason == ROLLOUT_STUCK and stuck is not None:
+        return rollout_remedy(fleet, stuck)
+    problems = status.problems if status else ()
+    if reason != "ImageMissing" and any(
+        one.needs_person and one.instance in message for one in problems
+    ):
+        return ""
+    text = PREVENTED[Prevented(reason)] if reason in set(Prevented) else _OTHERS.get(reason, "")
+    vm = next((one.instance for one in plan.obstacles if one.reason == reason), None)
+    return with_names(text, fleet, vm)

@@ -90,11 +90,11 @@ def test_creation_of_thirty_minutes() -> None:
         ),
         (
             {"power_state": PowerState.STOPPED},
-            "web-000001 is stopped; start it again, or delete it to get a new one",
+            "web-000001 is stopped; Evenkeel does not start it; `evenkeel explain web/web-000001` says what to do",
         ),
         (
             {"power_state": PowerState.DEALLOCATED},
-            "web-000001 is stopped; start it again, or delete it to get a new one",
+            "web-000001 is stopped; Evenkeel does not start it; `evenkeel explain web/web-000001` says what to do",
         ),
         (
             FAILED,
