@@ -99,7 +99,7 @@ schema: $(STAMP)
 	@$(BIN)/evenkeel schema > specs/fleet.schema.json
 
 golden: $(STAMP) ## update golden files and generated pages; check the diff before you commit
-	@EVENKEEL_UPDATE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:xdist tests/harness/stories tests/cli tests/docs tests/harness/conformance
+	@EVENKEEL_UPDATE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:xdist tests/harness/stories tests/cli tests/docs tests/harness/conformance tests/web/test_openapi.py
 
 docs: $(STAMP) ## build the manual as a site with search, in site/; fails on a broken link
 	@$(BIN)/mkdocs build

@@ -80,7 +80,7 @@ def test_star_imports_the_old_members() -> None:
     """``from OLD_MODULE import *`` gives its members, also those that were renamed."""
     names: dict[str, object] = {}
     exec("from controller.cli.change.instance_checks import *", names)  # noqa: S102 -- a function cannot import *
-    new = import_module("controller.cli.handlers.instance_checks")
+    new = import_module("controller.engine.actions.instance_checks")
     assert (names["next_pass"], names["with_mark"]) == (new.next_pass, new.with_record)
 
 

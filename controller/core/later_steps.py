@@ -10,11 +10,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.counts import with_counts
 from controller.core.cleanup.orphan_deletion import DELETION_DELAY, marked_since
 from controller.core.context import memory_updates, scale_set_tags
 from controller.core.disruption.remaining import is_replaced, plan_remaining
 from controller.core.lifecycle.extensions import has_health_extension, template_extensions
 from controller.core.model import tag_values, tags
+from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import BackendPool, Serials, Waves
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
@@ -101,6 +103,7 @@ def is_complete(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
 
 def later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
     """Yield the creations and deletions of the passes that follow a plan."""
+    fleet = with_interventions(fleet, observed.scale_set)
     if _next_pass_at(fleet, observed, plan, is_long=False) is None and not _has_replacements(plan):
         # The usual case, in which nothing below is needed.
         return
@@ -241,7 +244,7 @@ def _carried_out(fleet: Fleet, observed: Observed, plan: Plan, when: datetime) -
         reserved_at=None,
         retried_at=None,
         orphans=_orphans(fleet, observed, plan),
-        slots=slot_forecast.carried_out(fleet, observed, plan),
+        slots=slot_forecast.carried_out(with_counts(fleet, observed), observed, plan),
     )
 
 

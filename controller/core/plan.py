@@ -47,6 +47,7 @@ from controller.core.lifecycle import (
     tag_copies,
 )
 from controller.core.migration import planning as migration
+from controller.core.model.interventions import with_interventions
 from controller.core.placement import subnet_choice
 from controller.core.protection import admission, managed_locks, takeover
 from controller.core.protection.approvals import needed_approval
@@ -107,6 +108,7 @@ class PlanPhase:
 
 def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Plan:
     """Decide what to change in one fleet, with a reason for each step. Never raises for a valid spec."""
+    fleet = with_interventions(fleet, observed.scale_set)
     context = observe_context(fleet, observed, memory, now)
     obstacle = (
         scale_set.refusal(context)

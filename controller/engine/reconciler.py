@@ -196,6 +196,7 @@ def _with_plan(
             observation.decisions, now, planned.next_pass_seconds
         ),
         observed=observed,
+        observe_only=limits.is_observe_only(fleet),
         decisions=observation.decisions,
         memory=memory_updates.after_plan(memory, planned, observed.observed_at),
         plan=planned,

@@ -87,11 +87,15 @@ def edit_value(
     file = fleet.source.rpartition(":")[0]
     if is_pipe(file):
         raise EditError("a spec from a pipe cannot be edited", "name its file with --specs")
+    return edit_source(read_spec_file(file), fleet, path, value, read_referenced_file, *more)
+
+
+def read_spec_file(file: str) -> SourceFile:
+    """Return a spec file as it is now. Raises ``EditError``."""
     try:
-        content = read_limited(Path(file), MAX_BYTES)
+        return SourceFile(file, read_limited(Path(file), MAX_BYTES))
     except OSError as error:
         raise EditError(f"{file} cannot be read: {error.strerror}") from error
-    return edit_source(SourceFile(file, content), fleet, path, value, read_referenced_file, *more)
 
 
 def edit_source(

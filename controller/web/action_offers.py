@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
+from controller.core.model.interventions import with_interventions
 from controller.core.model.reasons import Prevented
 from controller.core.model.suggestions import SUGGESTION, Invocation
 from controller.core.status.spec_match import DRAINED
 from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.actions.daemon_actions import waiting_token
-from controller.engine.actions.proposals import ActionName
+from controller.engine.actions.table import ActionName
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.model.observed import Member
-    from controller.engine.actions.proposals import ActionRequest
+    from controller.engine.actions.requests import ActionRequest
     from controller.engine.daemon.state_store import FleetState
 
 _FOR_VM: dict[str, tuple[str, ...]] = {
@@ -29,6 +31,19 @@ _FOR_VM: dict[str, tuple[str, ...]] = {
     Prevented.PATCHES_FAILED: ("replace",),
     Prevented.GRACE_PERIOD: ("replace",),
     Prevented.REPAIR_FAILED: ("replace",),
+}
+_RARE_FOR_VM = (
+    ("drain",),
+    ("quarantine", "--for", "48h"),
+    ("stop",),
+    ("deallocate",),
+    ("redeploy",),
+    ("reimage", "--erase-os-disk"),
+)
+_USUAL_FOR_ROLLOUT = {
+    "Rolling": ("pause", "undo"),
+    "Paused": ("resume", "undo"),
+    "RolledBack": ("restart",),
 }
 _FOR_ROLLOUT: dict[str, str] = {
     Prevented.PAUSED: "resume",
@@ -39,11 +54,15 @@ _FOR_ROLLOUT: dict[str, str] = {
 
 @dataclass(frozen=True, slots=True)
 class Offer:
-    """An action: its ``label``, the ``link`` to its form from the start page, and the command that does the same."""
+    """An action: its ``label``, the ``link`` to its form from the start page, and the command that does the same.
+
+    ``is_rare``: it is folded away.
+    """
 
     label: str
     link: str
     command: str
+    is_rare: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +79,9 @@ class Offers:
             yield approval
         if fleet is None or fleet.absent or state.accepted_spec.freeze is not None:
             return
+        observed = state.last_plan_report.observed if state.last_plan_report else None
+        fleet = with_interventions(fleet, observed.scale_set if observed else None)
+        yield from self._for_rollouts(state) if fleet.update.rolling else ()
         pool = fleet.pools[0]
         named = ("--pool", pool.name) if len(fleet.pools) > 1 else ()
         count = (
@@ -68,14 +90,26 @@ class Offers:
             *(("--for", "2h") if pool.autoscale else ()),
         )
         yield self._offer(state, "scale", state.label, *named, *count)
-        if not fleet.suspensions:
+        if self.enabled or not fleet.suspensions:
             yield self._offer(state, "resume" if fleet.suspended else "pause", state.label)
 
     def for_instance(self, state: FleetState, name: str) -> Iterator[Offer]:
-        """Yield the action for a VM that the fleet manages."""
-        for member in _members(state):
-            if member.name == name:
-                yield self._for_member(state, member)
+        """Yield the actions for a VM that the fleet manages, the usual ones first."""
+        member = next((one for one in _members(state) if one.name == name), None)
+        report = state.last_plan_report
+        if member is None or report is None or report.observed is None:
+            return
+        yield self._for_member(state, member)
+        if member in report.observed.quarantined:
+            undo = self._for_vm(state, "quarantine", name, "--cancel")
+            yield replace(undo, label="End the quarantine")
+        if member in (*report.observed.quarantined, *report.observed.warm):
+            return
+        yield self._for_vm(state, "replace", name)
+        is_running = member.instance.power_state is PowerState.RUNNING
+        yield self._for_vm(state, "restart" if is_running else "start", name)
+        for action, *options in _RARE_FOR_VM:
+            yield replace(self._for_vm(state, action, name, *options), is_rare=True)
 
     def approval(self, state: FleetState) -> Offer | None:
         """Return the approval for which a fleet waits; None if there is none."""
@@ -90,18 +124,21 @@ class Offers:
             return approval
         if reason == Prevented.HELD and held:
             return self._for_member(state, held[0])
-        return Offer("", "", self._command(state, *_words(state, reason, instance)))
+        name, *words = _words(state, reason, instance)
+        if name == "rollout" and words[0] != "status":
+            return self._offer(state, f"rollout-{words[0]}", state.label)
+        if name in {"start", "replace", "drain"}:
+            offer = self._for_vm(state, name, words[0].rpartition("/")[2], *words[1:])
+            return replace(offer, label=f"{'Cancel: ' * bool(words[1:])}{offer.label}")
+        return Offer("", "", self.command(state, name, *words))
 
     def command_for(self, state: FleetState, request: ActionRequest) -> str:
-        """Return the command that makes the same edit as a request."""
-        words = [state.label]
-        if request.action is ActionName.SCALE:
-            words += ["--pool", request.pool] * bool(request.pool)
-            words += ["--replicas", str(request.replicas)]
-        elif request.action is ActionName.APPROVE:
-            words += filter(None, [waiting_token(state)])
+        """Return the command that makes the same edit of ``replicas`` as a request."""
+        words = [state.label, *(("--pool", request.pool) if request.pool else ())]
+        words += ["--replicas", str(request.replicas)]
         words += [f"--reason={request.reason}"] * bool(request.reason)
-        return self._command(state, request.action, *words)
+        without_daemon = replace(self, invocation=replace(self.invocation, server_acts=False))
+        return without_daemon.command(state, request.action, *words)
 
     @staticmethod
     def has_command(remedy: str, label: str) -> bool:
@@ -112,16 +149,30 @@ class Offers:
         )
 
     def _for_member(self, state: FleetState, member: Member) -> Offer:
-        action = "release" if member.hold else "hold"
-        offer = self._offer(state, action, f"{state.label}/{member.name}")
-        link = f"{offer.link}?instance={quote(member.name, safe='')}"
-        return Offer(f"{offer.label} {member.name}", link, offer.command)
+        offer = self._for_vm(state, "release" if member.hold else "hold", member.name)
+        return replace(offer, label=f"{offer.label} {member.name}")
 
-    def _offer(self, state: FleetState, action: str, *words: str) -> Offer:
+    def _for_vm(self, state: FleetState, action: str, name: str, *options: str) -> Offer:
+        offer = self._offer(state, action, f"{state.label}/{name}", *options)
+        query = {"instances" if action == "replace" else "instance": name}
+        query |= {"cancel": "true"} if "--cancel" in options else {}
+        return replace(offer, link=f"{offer.link}?{urlencode(query)}")
+
+    def _for_rollouts(self, state: FleetState) -> Iterator[Offer]:
+        """Yield the actions of rollouts. Those that fit the state of none are rare."""
+        plan = state.last_plan_report.plan if state.last_plan_report else None
+        states = {one.state for one in plan.rollouts} if plan else set()
+        usual = {word for one in states for word in _USUAL_FOR_ROLLOUT.get(one, ())}
+        for action in (one for one in ActionName if one.words[0] == "rollout"):
+            offer = self._offer(state, action, state.label)
+            yield replace(offer, is_rare=action.words[1] not in usual)
+
+    def _offer(self, state: FleetState, name: str, *words: str) -> Offer:
+        action = ActionName(name)
         link = f"actions/{quote(state.label, safe='')}/{action}"
-        return Offer(action.capitalize(), link, self._command(state, action, *words))
+        return Offer(action.label, link, self.command(state, *action.words, *words))
 
-    def _command(self, state: FleetState, name: str, *words: str) -> str:
+    def command(self, state: FleetState, name: str, *words: str) -> str:
         """Paths are those of the daemon's host. Specs from git or a ConfigMap are edited in a checkout somewhere else."""
         spec = state.accepted_spec
         is_local = spec.revision.startswith("content:")

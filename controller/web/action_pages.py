@@ -1,47 +1,36 @@
-"""The pages of an action: its form, the plan to confirm, and the result.
-
-The page with the plan has a random ticket, which no other site can read. It stands for one person, one action and
-one plan, and is valid once.
-"""
+"""The pages of an action: its form, the plan to confirm, and the result."""
 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Protocol
 from urllib.parse import parse_qsl, quote
 
 from aiohttp import web
 
-from controller.engine.actions.proposals import (
-    ActionError,
-    ActionName,
-    ActionRequest,
-    PlanChangedError,
-)
-from controller.engine.system.passwords import new_password
+from controller.engine.actions.requests import ActionError, BusyError
+from controller.engine.actions.table import ACTIONS, MAX_TEXT_LENGTH, ActionName, Kind
 from controller.formats.views import plan_rows
-from controller.web.identity import NotAllowedError, TokenFileError, from_other_site, token_digest
+from controller.web.action_desk import (
+    NO_TOKENS,
+    TICKET_SECONDS,
+    ActionDesk,
+    ActionSetup,
+    Visit,
+    read_body,
+)
+from controller.web.identity import NotAllowedError, TokenFileError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
-    from controller.engine.actions.daemon_actions import DaemonActions
-    from controller.engine.actions.proposals import Person, Proposal
-    from controller.engine.daemon.state_store import FleetState
-    from controller.web.identity import Access
+    from controller.engine.actions.table import Parameter
+    from controller.web.action_desk import Outcome
 
-TICKET_SECONDS = 600.0
-MAX_TICKETS = 256
-"""Plans that wait for confirmation. At this limit, a new one replaces the oldest."""
+__all__ = ["TICKET_SECONDS", "ActionPages", "ActionSetup", "Renderer", "read_form"]
 
-_KEPT_FIELDS = ("instance", "pool", "replicas", "until", "reason")
-
-MAX_FORM_BYTES = 8 * 1024
-MAX_REASON_LENGTH = 200
-_FORM = "application/x-www-form-urlencoded"
-_TIME = re.compile(r"[2-8]\d{3}-\d\d-\d\dT\d\d:\d\d(?::\d\d)?", re.ASCII)
+_FORCED = frozenset({ActionName.HOLD, ActionName.RELEASE})
+"""Their plan warns about the hold of another owner, so that its confirmation stands for ``force``."""
 
 
 class Renderer(Protocol):
@@ -52,43 +41,12 @@ class Renderer(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class ActionSetup:
-    """What the daemon does for actions, and for whom. ``log`` gets the facts of each one, and of each refused sender."""
-
-    actions: DaemonActions
-    access: Access
-    log: Callable[..., None]
-
-
-@dataclass(frozen=True, slots=True)
-class _Ticket:
-    """A plan that was shown. ``token`` is the digest of the token that asked for it."""
-
-    request: ActionRequest
-    digest: str
-    token: bytes
-    ends: float
-
-
-@dataclass(frozen=True, slots=True)
-class _Visit:
-    """A request for the page of an action."""
-
-    http: web.Request
-    state: FleetState
-    action: ActionName
-    form: Mapping[str, str]
-
-
 class ActionPages:
-    """The routes of actions. Without this object, the server has none."""
+    """The routes of actions. Without this object, the page has none."""
 
     def __init__(self, setup: ActionSetup, render: Renderer) -> None:
-        self._actions, self._access, self._log = setup.actions, setup.access, setup.log
-        self._deps = setup.actions.deps
+        self.desk = ActionDesk(setup)
         self._render = render
-        self._tickets: dict[str, _Ticket] = {}
 
     def routes(self) -> Sequence[web.RouteDef]:
         """Return all routes."""
@@ -96,116 +54,97 @@ class ActionPages:
         return web.get(path, self._get), web.post(path, self._post)
 
     async def _get(self, request: web.Request) -> web.Response:
-        return self._form(self._visit(request, {"instance": request.query.get("instance", "")}))
+        visit = self._visit(request, None)
+        # A link may fill in the form, but it gives no consent.
+        keys = [one.key for one in _fields(visit.action) if one.kind is not Kind.FLAG]
+        return self._form(visit, {key: request.query.get(key, "") for key in (*keys, "cancel")})
 
     async def _post(self, request: web.Request) -> web.Response:
-        if from_other_site(request.headers):
-            self._log(warning=True, peer=request.remote, refused="cross-site request")
+        if self.desk.is_from_other_site(request):
             raise web.HTTPForbidden(text="actions are accepted only from the status page itself\n")
-        visit = self._visit(request, await read_form(request))
+        form = await read_form(request)
+        visit = self._visit(request, None if "ticket" in form else form.get("token", ""))
         try:
-            return await (self._confirm(visit) if "ticket" in visit.form else self._propose(visit))
+            if "ticket" in form:
+                return self._outcome(visit, form, await self.desk.confirm(visit, form["ticket"]))
+            asked = _parameters(visit.action, form)
+            return self._outcome(visit, form, await self.desk.propose(visit, asked))
         except NotAllowedError as error:
-            self._log(warning=True, peer=request.remote, refused=str(error))
-            return self._form(visit, str(error), 403)
-        except TokenFileError as error:
-            self._log(warning=True, peer=request.remote, refused=str(error))
-            return self._form(
-                visit, "the daemon cannot use its file of tokens; its log says why", 503
-            )
+            return self._form(visit, form, str(error), 403)
+        except TokenFileError:
+            return self._form(visit, form, NO_TOKENS, 503)
+        except BusyError as error:
+            ticket = form.get("ticket", "")
+            return self._page("action_busy.html", visit, form, 409, error=error, ticket=ticket)
         except ActionError as error:
-            return self._form(visit, str(error), 409)
+            return self._form(visit, form, _with_labels(str(error), visit.action), 409)
 
-    def _visit(self, request: web.Request, form: Mapping[str, str]) -> _Visit:
-        state = self._deps.store.view().fleet(request.match_info["fleet"])
+    def _visit(self, request: web.Request, token: str | None) -> Visit:
+        state = self.desk.deps.store.view().fleet(request.match_info["fleet"])
         action = request.match_info["action"]
-        if state is None or action not in set(ActionName):
+        if state is None or action not in ACTIONS:
             page = self._render("missing.html", title="Not found", why="no such fleet or action")
             raise web.HTTPNotFound(text=page, content_type="text/html")
-        return _Visit(request, state, ActionName(action), form)
+        return Visit(request, state, ActionName(action), token, "on the status page")
 
-    def _named_by_proxy(self, request: web.Request) -> Person | None:
-        header = self._access.header
-        values = request.headers.getall(header, []) if header else []
-        return self._access.named_by_proxy(request.remote, values)
-
-    def _person(self, visit: _Visit, token: bytes) -> Person:
-        return self._named_by_proxy(visit.http) or self._access.owner_of(token)
-
-    async def _propose(self, visit: _Visit) -> web.Response:
-        token = token_digest(visit.form.get("token", ""))
-        asked = request_of(visit.action, visit.state.key, self._person(visit, token), visit.form)
-        return self._plan(visit, await self._actions.propose(asked), token)
-
-    async def _confirm(self, visit: _Visit) -> web.Response:
-        ticket = self._tickets.pop(visit.form["ticket"], None)
-        if ticket is None or ticket.ends <= self._deps.monotonic_clock.elapsed:
-            raise ActionError(
-                "this confirmation was used before, has expired, or was issued by another daemon; show the plan again"
-            )
-        asked = ticket.request
-        sent = (self._person(visit, ticket.token), visit.state.key, visit.action)
-        if sent != (asked.person, asked.key, asked.action):
-            raise NotAllowedError("this confirmation is for another person or action")
-        try:
-            done = await self._actions.carry_out(asked, ticket.digest)
-        except PlanChangedError as changed:
-            return self._plan(visit, changed.proposal, ticket.token, has_changed=True)
-        self._log(
-            fleet=visit.state.label, by=asked.person.name, what=done.what, peer=visit.http.remote
-        )
-        return self._page("action_done.html", visit, proposal=done)
-
-    def _plan(
-        self, visit: _Visit, proposal: Proposal, token: bytes, *, has_changed: bool = False
-    ) -> web.Response:
-        ticket = "" if proposal.by_hand else new_password()
-        if ticket:
-            ends = self._deps.monotonic_clock.elapsed + TICKET_SECONDS
-            self._tickets[ticket] = _Ticket(proposal.request, proposal.digest, token, ends)
-            if len(self._tickets) > MAX_TICKETS:
-                del self._tickets[next(iter(self._tickets))]
-        view = proposal.view
+    def _outcome(self, visit: Visit, form: Mapping[str, str], outcome: Outcome) -> web.Response:
+        proposal, view = outcome.proposal, outcome.proposal.view
+        if not proposal.is_needed:
+            words = " ".join(("there is nothing to do.", *proposal.notes))
+            return self._form(visit, form, words, 409)
+        if outcome.is_done:
+            return self._page("action_done.html", visit, form, proposal=proposal)
         return self._page(
             "action_plan.html",
             visit,
-            409 if has_changed else 200,
+            form,
+            409 if outcome.has_changed else 200,
             proposal=proposal,
-            ticket=ticket,
-            has_changed=has_changed,
+            ticket=outcome.ticket,
+            has_changed=outcome.has_changed,
             rows=(*plan_rows.rows_of(view), *plan_rows.later_rows(view)) if view else (),
             totals=plan_rows.totals_of([view.plan]) if view else None,
             blocked=plan_rows.blocked_sentences(view.plan) if view else (),
         )
 
-    def _form(self, visit: _Visit, error: str = "", status: int = 200) -> web.Response:
+    def _form(
+        self, visit: Visit, form: Mapping[str, str], error: str = "", status: int = 200
+    ) -> web.Response:
         try:
-            person = self._named_by_proxy(visit.http)
+            person = self.desk.named_by_proxy(visit.http)
         except NotAllowedError as refusal:
             person, error, status = None, str(refusal), 403
         return self._page(
             "action_form.html",
             visit,
+            form,
             status,
             error=error,
             person=person,
-            needs_token=person is None and self._access.token_file is not None,
-            max_reason=MAX_REASON_LENGTH,
+            needs_token=person is None and self.desk.access.token_file is not None,
+            summary=ACTIONS[visit.action].summary,
+            fields=_fields(visit.action),
+            max_length=MAX_TEXT_LENGTH,
         )
 
     def _page(
-        self, template: str, visit: _Visit, status: int = 200, **values: object
+        self,
+        template: str,
+        visit: Visit,
+        form: Mapping[str, str],
+        status: int = 200,
+        **values: object,
     ) -> web.Response:
         state, action = visit.state, visit.action
-        form = {name: visit.form.get(name, "") for name in _KEPT_FIELDS}
-        subject = form["instance"][:80] if action.is_for_instance else state.label
+        kept = {one.key: form.get(one.key, "") for one in _fields(action)}
+        vms = kept.get("instance") or kept.get("instances")
         text = self._render(
             template,
-            title=f"{action.capitalize()} {subject}",
+            title=f"{action.label}{' of' * (len(action.words) > 1)} {(vms or state.label)[:80]}",
             state=state,
             path=quote(state.label, safe=""),
             action=action,
-            form=form,
+            form=kept,
             **values,
         )
         return web.Response(text=text, status=status, content_type="text/html")
@@ -213,42 +152,35 @@ class ActionPages:
 
 async def read_form(request: web.Request) -> dict[str, str]:
     """Return the fields of a form. Raises an HTTP error for any other body."""
-    if request.content_type != _FORM or "Content-Encoding" in request.headers:
-        raise web.HTTPUnsupportedMediaType(text=f"send a form as {_FORM}\n")
-    body = b""
-    while chunk := await request.content.read(MAX_FORM_BYTES):
-        body += chunk
-        if len(body) > MAX_FORM_BYTES:
-            raise web.HTTPRequestEntityTooLarge(MAX_FORM_BYTES, len(body))
-    return dict(parse_qsl(body.decode("utf-8", "replace")))
+    return dict(parse_qsl(await read_body(request, "application/x-www-form-urlencoded")))
 
 
-def request_of(
-    action: ActionName, key: str, person: Person, form: Mapping[str, str]
-) -> ActionRequest:
-    """Return what a form asks for. Raises ``ActionError``."""
-    reason = form.get("reason", "").strip()
-    if len(reason) > MAX_REASON_LENGTH or not reason.isprintable():
-        raise ActionError(f"the reason must be one line of at most {MAX_REASON_LENGTH} characters")
-    replicas = form.get("replicas", "").strip() if action is ActionName.SCALE else "0"
-    if not re.fullmatch(r"[0-9]{1,6}", replicas):
-        raise ActionError("the number of VMs must be a whole number, such as 6")
-    return ActionRequest(
-        action=action,
-        key=key,
-        person=person,
-        reason=reason,
-        instance=form.get("instance", "")[:MAX_REASON_LENGTH],
-        pool=form.get("pool", "")[:MAX_REASON_LENGTH],
-        replicas=int(replicas),
-        until=_time(form.get("until", "").strip()),
-    )
+def _fields(action: ActionName) -> list[Parameter]:
+    """Return the parameters that the form asks for. The plan shows which approval waits."""
+    hidden = {"approval", *(("force", "cancel") if action in _FORCED else ())}
+    return [one for one in ACTIONS[action].inputs if one.key not in hidden]
 
 
-def _time(text: str) -> datetime | None:
-    if not text:
-        return None
-    try:
-        return datetime.fromisoformat(text if _TIME.fullmatch(text) else "").replace(tzinfo=UTC)
-    except ValueError:
-        raise ActionError("the end must be a time in UTC, such as 2030-12-24T18:00") from None
+def _parameters(action: ActionName, form: Mapping[str, str]) -> dict[str, object]:
+    """Return the fields of a form as the JSON API gets them."""
+    given = ((one, form.get(one.key, "").strip()) for one in _fields(action))
+    found = {one.key: _value(one.kind, text) for one, text in given if text}
+    return found | {"force": True} if action in _FORCED else found
+
+
+def _value(kind: Kind, text: str) -> object:
+    if kind is Kind.FLAG:
+        return {"on": True, "true": True, "false": False}.get(text, text)
+    if kind is Kind.NAMES:
+        return text.replace(",", " ").split()
+    return int(text) if kind is Kind.COUNT and re.fullmatch(r"[0-9]{1,6}", text) else text
+
+
+def _with_labels(message: str, action: ActionName) -> str:
+    """Name the fields of the form in place of the options of the command."""
+    for one in _fields(action):
+        verb = "tick" if one.kind is Kind.FLAG else "fill in"
+        message = message.replace(f"add {one.option}", f"{verb} {one.option}")
+        message = re.sub(rf"such as {one.option} ", "such as ", message)
+        message = re.sub(rf"(?:{one.option}\b(?!`)|^{one.key}(?=:))", f"“{one.label}”", message)
+    return message.replace("--owner", "your name")

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Protocol
 from aiohttp import web
 
 from controller.engine.audit.deletion_lookup import HistoryUnknownError
+from controller.formats.documents.rollout_history import history_document
 from controller.formats.redact import redact_text
 from controller.formats.views.deletion_facts import deletions_document, deletions_entry
-from controller.web.api import fleet_not_found, json_response
+from controller.web.api import fleet_not_found, fleet_view_of, json_response
 from controller.web.replicas import NoAnswerError
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ def description_routes(
 
     return (
         web.get("/api/v1/fleets/{fleet}/rollout", partial(_rollout, store, descriptions)),
+        web.get("/api/v1/fleets/{fleet}/rollout/history", partial(_history, store)),
         web.get("/api/v1/fleets/{fleet}/describe", describe),
         web.get("/api/v1/fleets/{fleet}/explain", explain),
     )
@@ -152,6 +154,18 @@ async def _rollout(
     except LookupError as error:
         return json_response({"error": str(error)}, status=404)
     return _text_response(text) if request.query.get("form") == "text" else json_response(document)
+
+
+async def _history(store: StateStore, request: web.Request) -> web.Response:
+    view, name = store.view(), request.match_info["fleet"]
+    state = view.fleet(name)
+    if state is None:
+        return fleet_not_found(view, name)
+    if (fleet_view := fleet_view_of(state)) is None:
+        error = f"fleet {state.label} has not been observed yet"
+        return json_response({"error": error}, status=404)
+    seen = fleet_view.observed_fleet
+    return json_response(history_document(seen.fleet, seen.observed))
 
 
 def _width(request: web.Request) -> int:

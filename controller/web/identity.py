@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+import re
 import stat
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
 from typing import TYPE_CHECKING
 
-from controller.engine.actions.proposals import Person
+from controller.core.acceptance.selector import Selector, parse_selector
+from controller.engine.actions.requests import Person
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -23,10 +26,18 @@ MIN_TOKEN_LENGTH = 24
 MAX_NAME_LENGTH = 100
 _MAX_FILE_BYTES = 1024 * 1024
 BY_TOKEN = "token"  # noqa: S105 -- how a person is known
+_LIMIT = re.compile(r"(?:^|\s)-l(?:\s|$)")
+_EMAIL = re.compile(r"[\w.+'-]+@[\w-]+(?:\.[\w-]+)+")
+_ALTERNATION = re.compile(r"[0-9](?=[A-Za-z])|[A-Za-z](?=[0-9])|[a-z](?=[A-Z])")
+_MIN_ALTERNATIONS = 3
 
 
 class NotAllowedError(Exception):
     """The sender may not act. The message can be shown to the sender."""
+
+
+class OtherTeamError(NotAllowedError):
+    """The sender may act, but not on this fleet."""
 
 
 class TokenFileError(Exception):
@@ -37,13 +48,14 @@ class TokenFileError(Exception):
 class Access:
     """Who may act: the people in ``token_file``, and those whom a proxy at one of ``proxies`` names in ``header``.
 
-    ``users`` limits the latter; empty: all.
+    ``users`` limits the latter; empty: all. ``selectors`` limits some of these users to certain fleets.
     """
 
     token_file: Path | None = None
     header: str = ""
     proxies: tuple[IPv4Network | IPv6Network, ...] = ()
     users: frozenset[str] = frozenset()
+    selectors: Mapping[str, tuple[Selector, ...]] = field(default_factory=dict)
 
     def named_by_proxy(self, peer: str | None, values: Sequence[str]) -> Person | None:
         """Return the person in the ``values`` of the header; None unless the connection is from a trusted proxy.
@@ -58,7 +70,7 @@ class Access:
             raise NotAllowedError(f"the header {self.header} does not name exactly one user")
         if self.users and name.lower() not in self.users:
             raise NotAllowedError(f"{name} is not among the users who may act")
-        return Person(name, f"header {self.header}")
+        return Person(name, f"header {self.header}", self.selectors.get(name.lower(), ()))
 
     def is_proxy(self, peer: str | None) -> bool:
         """Whether a connection from this address is that of a trusted proxy."""
@@ -77,14 +89,14 @@ class Access:
         """
         if self.token_file is None:
             raise NotAllowedError("the request did not come through the proxy, or it named no user")
-        names = [
-            name
-            for known, name in read_tokens(self.token_file).items()
+        people = [
+            person
+            for known, person in read_people(self.token_file).items()
             if hmac.compare_digest(known, digest)
         ]
-        if not names:
+        if not people:
             raise NotAllowedError("the token is not valid")
-        return Person(names[0], BY_TOKEN)
+        return people[0]
 
 
 def token_digest(token: str) -> bytes:
@@ -93,7 +105,15 @@ def token_digest(token: str) -> bytes:
 
 
 def read_tokens(path: Path) -> dict[bytes, str]:
-    """Return the names in a file with lines of ``NAME TOKEN``, by the digest of the token. Raises ``TokenFileError``."""
+    """Return only the names of ``read_people``."""
+    return {digest: person.name for digest, person in read_people(path).items()}
+
+
+def read_people(path: Path) -> dict[bytes, Person]:
+    """Return the people in a file with lines of ``NAME TOKEN [-l SELECTOR]``, by the digest of the token.
+
+    Raises ``TokenFileError``.
+    """
     try:
         mode = path.stat().st_mode
         if not stat.S_ISREG(mode):
@@ -104,20 +124,60 @@ def read_tokens(path: Path) -> dict[bytes, str]:
             text = stream.read(_MAX_FILE_BYTES).decode("utf-8-sig", "replace")
     except OSError as error:
         raise TokenFileError(f"{path} cannot be read: {error.strerror}") from error
-    found: dict[bytes, str] = {}
+    found: dict[bytes, Person] = {}
     for number, line in enumerate(text.splitlines(), start=1):
-        *words, token = line.split() or ["#"]
         if line.lstrip().startswith("#") or not line.strip():
             continue
-        name = " ".join(words)
-        if not _is_name(name) or "#" in name or len(token) < MIN_TOKEN_LENGTH:
-            raise TokenFileError(
-                f"{path}:{number}: write a name and a token of at least {MIN_TOKEN_LENGTH} characters, "
-                "such as one from `openssl rand -hex 16`; comments need a line of their own"
-            )
-        if found.setdefault(token_digest(token), name) != name:
+        try:
+            token, person = _read_line(line)
+        except ValueError as error:
+            raise TokenFileError(f"{path}:{number}: {error}") from None
+        known = found.setdefault(token_digest(token), person)
+        if known != person:
             raise TokenFileError(f"{path}:{number}: two people have the same token")
+        if known.selectors != person.selectors:
+            raise TokenFileError(
+                f"{path}:{number}: the token has other rights in an earlier line; write one line, "
+                "such as with -l team in (web,shop)"
+            )
     return found
+
+
+def _read_line(line: str) -> tuple[str, Person]:
+    """Raises ``ValueError``, whose message has no part of the line: any word may be a token."""
+    start, selectors = with_selector(line)
+    *words, token = start.split() or [""]
+    name = " ".join(words)
+    # A name such as the id of a service principal may look random, too.
+    is_misplaced = any(map(_looks_random, words)) and (len(words) > 1 or not _looks_random(token))
+    if "#" not in words and (is_misplaced or _EMAIL.fullmatch(token)):
+        raise ValueError(
+            "the last word before any -l must be the token, but it looks like a name; write NAME TOKEN [-l SELECTOR]"
+        )
+    if not _is_name(name) or "#" in name or len(token) < MIN_TOKEN_LENGTH:
+        raise ValueError(
+            f"write a name and a token of at least {MIN_TOKEN_LENGTH} characters, "
+            "such as one from `openssl rand -hex 16`; comments need a line of their own"
+        )
+    return token, Person(name, BY_TOKEN, selectors)
+
+
+def with_selector(text: str) -> tuple[str, tuple[Selector, ...]]:
+    """Return what precedes ``-l SELECTOR``, and that selector if there is one. Raises ``ValueError``."""
+    start, *rest = _LIMIT.split(text, maxsplit=1)
+    if not rest:
+        return start, ()
+    with suppress(ValueError):
+        # An empty selector would select all fleets.
+        if (selector := parse_selector(rest[0].strip())).terms:
+            return start, (selector,)
+    raise ValueError("-l must be followed by a label selector, such as team=payments,env!=prod")
+
+
+def _looks_random(word: str) -> bool:
+    """Whether a word is long, and changes between digits, capitals and small letters as often as a token."""
+    is_long = len(word) >= MIN_TOKEN_LENGTH and not _EMAIL.fullmatch(word)
+    return is_long and len(_ALTERNATION.findall(word)) >= _MIN_ALTERNATIONS
 
 
 def _is_name(name: str) -> bool:

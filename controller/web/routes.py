@@ -5,12 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.web.action_api import action_routes
 from controller.web.action_pages import ActionPages
 from controller.web.api import api_routes
 from controller.web.descriptions import description_routes
 from controller.web.forwarding import Forwarding
 from controller.web.health import health_routes
 from controller.web.metrics import metrics_routes
+from controller.web.openapi import openapi_routes
 from controller.web.replicas import ALONE
 from controller.web.status_pages import StatusPages
 from providers.moved import forward
@@ -24,8 +26,8 @@ if TYPE_CHECKING:
     from controller.engine.daemon.liveness import Liveness
     from controller.engine.daemon.state_store import StateStore
     from controller.engine.system.clock import Clock, MonotonicClock
+    from controller.web.action_desk import ActionSetup
     from controller.web.action_offers import Offers
-    from controller.web.action_pages import ActionSetup
     from controller.web.descriptions import DescriptionSource
     from controller.web.metrics import Metrics
     from controller.web.replicas import Replicas
@@ -84,13 +86,16 @@ def routes_of(
     """Return the routes of health checks, API, descriptions, metrics, status page and, if they are on, its actions."""
     store, clock = context.store, context.clock
     pages = pages or pages_of(context)
+    action_pages = ActionPages(context.actions, pages.render) if context.actions else None
     return (
         *health_routes(store, context.liveness),
         *api_routes(store, clock, context.replicas),
         *description_routes(store, clock, descriptions, context.deletions),
         *metrics_routes(metrics),
         *pages.routes(),
-        *(ActionPages(context.actions, pages.render).routes() if context.actions else ()),
+        *(action_pages.routes() if action_pages else ()),
+        *action_routes(action_pages.desk if action_pages else None),
+        *openapi_routes(),
     )
 
 

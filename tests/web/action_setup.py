@@ -5,18 +5,27 @@ from __future__ import annotations
 import html
 import json
 import re
+import subprocess
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import cache, partial
 from ipaddress import ip_network
 from typing import TYPE_CHECKING, Any
 
+import click
 from aiohttp import ClientTimeout
 from aiohttp.test_utils import TestClient, TestServer
+from jsonschema import Draft202012Validator
 
+from controller.cli.main import cli
+from controller.cli.output.suggested_command import accepted_options
+from controller.core.model.suggestions import Invocation
 from controller.engine.actions.daemon_actions import DaemonActions
+from controller.web.action_api import action_routes
 from controller.web.action_offers import Offers
 from controller.web.action_pages import ActionPages, ActionSetup
 from controller.web.identity import Access
+from controller.web.openapi import openapi_text
 from controller.web.server import application
 from controller.web.status_pages import StatusPages
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
@@ -77,6 +86,36 @@ class Site:
         await self.setup.host.sleep(10)
         return plan
 
+    async def api(
+        self, action: str, token: str = ANA, headers: Any = None, **body: object
+    ) -> tuple[int, Any]:
+        """Return the status and the JSON of an answer, which must fit the OpenAPI document."""
+        sent = {"Authorization": f"Bearer {token}", **(headers or {})}
+        path = f"/api/v1/fleets/web/actions/{action}"
+        async with self.client.post(path, json=body, headers=sent) as response:
+            answer = await response.json()
+        schema_of("Action" if response.ok else "Error").validate(answer)
+        return response.status, answer
+
+    async def call(self, action: str, **body: object) -> Any:
+        """Confirm an action through the API, wait for the pass after it, and return the plan that was shown."""
+        _, plan = await self.api(action, **body)
+        assert "ticket" in plan, plan
+        while (done := (await self.api(action, ticket=plan["ticket"]))[1]).get("code") == "Busy":
+            await self.setup.host.sleep(3)
+        assert done.get("done"), done
+        await self.setup.host.sleep(10)
+        return plan
+
+    def edit(self, old: str, new: str) -> None:
+        """Change the spec, also if it is not in a plain directory."""
+        text = self.spec.read_text()
+        assert old in text
+        self.spec.write_text(text.replace(old, new))
+        if (self.spec.parent / ".git").exists():
+            commit(self.spec.parent)
+        self.setup.service.rescan()
+
     def vms(self) -> list[str]:
         report = self.setup.state("web").last_plan_report
         assert report is not None
@@ -84,13 +123,34 @@ class Site:
         return sorted(one.name for one in report.observed.members)
 
     def recorded(self) -> list[tuple[str, str]]:
-        """Return who has done what on the page, by the audit trail."""
+        """Return who has done what at the daemon, by the audit trail."""
         lines = (self.setup.directory / "state" / "audit.jsonl").read_text().splitlines()
         return [
-            (one["actor"].partition(" on the")[0], one["because"][0]["why"])
+            (re.split(" on the| through the", one["actor"])[0], one["because"][0]["why"])
             for one in map(json.loads, lines)
-            if "status page" in one.get("actor", "")
+            if re.search("status page|the API", one.get("actor", ""))
         ]
+
+
+@cache
+def schema_of(name: str) -> Draft202012Validator:
+    """Return the validator for a schema of the OpenAPI document."""
+    return Draft202012Validator(json.loads(openapi_text())["components"]["schemas"][name])
+
+
+def commit(specs: Path) -> None:
+    who = ("-c", "user.name=ana", "-c", "user.email=ana@example.com")
+    for words in (("init", "-q"), ("add", "."), (*who, "commit", "-qm", "edit")):
+        subprocess.run(["git", "-C", str(specs), *words], check=True)  # noqa: S603, S607 -- fixed words
+
+
+def make_foreign(specs: Path, kind: str, replicas: int = 1) -> None:
+    """Write the spec of ``web`` where a daemon does not edit it: into ``git``, or behind a ``link`` as of a ConfigMap."""
+    write_spec(specs, "web", replicas)
+    if kind == "git":
+        commit(specs)
+    else:
+        specs.symlink_to(specs.rename(specs.with_name("revision")))
 
 
 def token_file(directory: Path) -> Path:
@@ -107,11 +167,16 @@ def proxy(address: str = "127.0.0.1", *users: str) -> Access:
 @asynccontextmanager
 async def _served(setup: ServiceSetup, access: Access | None) -> AsyncIterator[Site]:
     service = setup.service
-    pages = StatusPages(service.store, setup.host, setup.host, offers=Offers(access is not None))
+    offers = Offers(access is not None, Invocation(partial(accepted_options, click.Context(cli))))
+    pages = StatusPages(service.store, setup.host, setup.host, offers=offers)
     routes = [*pages.routes()]
+    desk = None
     if access is not None:
         actions = ActionSetup(DaemonActions(service), access, service.log_action)
-        routes += ActionPages(actions, pages.render).routes()
+        action_pages = ActionPages(actions, pages.render)
+        routes += action_pages.routes()
+        desk = action_pages.desk
+    routes += action_routes(desk)
     async with TestClient(TestServer(application(routes)), timeout=ClientTimeout()) as client:
         yield Site(setup, client)
 
@@ -121,10 +186,13 @@ def run_site(
     story: Callable[[Site], Awaitable[None]],
     access: Access | None,
     replicas: int = 1,
+    edit: tuple[str, str] = ("", ""),
     **more: Any,
 ) -> None:
-    """Run a story when the fleet matches its spec."""
+    """Run a story when the fleet matches its spec. ``edit`` replaces a text in that."""
     write_spec(directory / "specs", "web", replicas)
+    spec = directory / "specs" / "web.yaml"
+    spec.write_text(spec.read_text().replace(*edit))
 
     async def script(setup: ServiceSetup) -> None:
         await setup.until(lambda: setup.converged("web"))

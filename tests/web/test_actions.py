@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -11,14 +10,14 @@ import pytest
 from controller.web.action_pages import TICKET_SECONDS
 from controller.web.identity import Access, TokenFileError, read_tokens
 from tests.cli.command_line import Shell
-from tests.harness.fakes.daemon_process import write_spec
-from tests.web.action_setup import ANA, BOB, Site, proxy, run_site, token_file
+from tests.web.action_setup import ANA, BOB, Site, make_foreign, proxy, run_site, token_file
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 pytestmark = pytest.mark.slow
 VM = "web-000001"
+HEX = "0123456789abcdef" * 2
 USER = {"X-Forwarded-User": "ana@example.com"}
 
 
@@ -102,7 +101,9 @@ def test_what_the_state_forbids(tmp_path: Path) -> None:
         site.setup.service.rescan()
         await site.setup.host.sleep(10)
         assert "then autoscaling continues" in (await site.get("/actions/web/scale")).text
-        assert "needs an end time" in (await site.post("scale", USER, replicas="2")).text
+        assert (
+            "fill in “Duration”, such as 2h" in (await site.post("scale", USER, replicas="2")).text
+        )
         assert "maxReplicas is 3" in (await site.post("scale", USER, replicas="4", until=end)).text
         assert "1 to add" in (await site.post("scale", USER, replicas="2", until=end)).text
         site.spec.write_text(site.spec.read_text().replace("minReplicas", "minReplica"))
@@ -204,15 +205,15 @@ def test_bad_forms_are_explained(tmp_path: Path) -> None:
     async def story(site: Site) -> None:
         for action, form, words in (
             ("scale", {"replicas": "-1"}, "whole number"),
-            ("scale", {"replicas": "99999"}, "the spec would be invalid"),
+            ("scale", {"replicas": "99999"}, "“Number of VMs”: it must be a whole number from 0"),
             ("scale", {"replicas": "1"}, "nothing to do"),
             ("scale", {"replicas": "2", "pool": "x"}, "has no pool"),
             ("scale", {"replicas": "2", "until": "2001-01-01T00:00"}, "in the next 90 days"),
-            ("hold", {"instance": "<i>x"}, "manages no VM <i>x"),
+            ("hold", {"instance": "<i>x"}, "has no instance <i>x"),
             ("hold", {"instance": VM, "until": "2001-01-01T00:00"}, "in the past"),
-            ("hold", {"instance": VM, "until": "2030-13-01T00:00"}, "time in UTC"),
+            ("hold", {"instance": VM, "until": "2030-13-01T00:00"}, "not a date or time"),
             ("hold", {"instance": VM, "reason": "x;until=2001-01-01"}, "may contain"),
-            ("release", {"instance": VM}, "has no hold"),
+            ("release", {"instance": VM}, "nothing to do"),
             ("approve", {}, "no plan of this fleet waits"),
             ("pause", {"reason": "a\nb"}, "one line"),
         ):
@@ -228,14 +229,7 @@ def test_bad_forms_are_explained(tmp_path: Path) -> None:
 @pytest.mark.parametrize("kind", ["git", "link"])
 def test_foreign_specs_show_the_edit(tmp_path: Path, kind: str) -> None:
     """For a spec from git or a ConfigMap the page shows the edit and its command, and offers no confirmation."""
-    specs = tmp_path / "specs"
-    write_spec(specs, "web", 1)
-    if kind == "git":
-        who = ("-c", "user.name=ana", "-c", "user.email=ana@example.com")
-        for words in (("init", "-q"), ("add", "."), (*who, "commit", "-qm", "web")):
-            subprocess.run(["git", "-C", str(specs), *words], check=True)  # noqa: S603, S607 -- fixed words
-    else:
-        specs.symlink_to(specs.rename(tmp_path / "revision"))
+    make_foreign(tmp_path / "specs", kind)
 
     async def story(site: Site) -> None:
         answer = await site.post("scale", USER, replicas="2", reason="a sale")
@@ -243,6 +237,7 @@ def test_foreign_specs_show_the_edit(tmp_path: Path, kind: str) -> None:
             "Make this edit",
             "+ replicas: 2",
             "1 to add",
+            "Scale now, for a limited time",
             "evenkeel scale web --replicas 2 '--reason=a sale'",
         ):
             assert words in answer.text
@@ -261,6 +256,11 @@ def test_foreign_specs_show_the_edit(tmp_path: Path, kind: str) -> None:
         ("ana secret", 0o600, "at least 24 characters"),
         (ANA, 0o600, "write a name"),
         (f"ana {ANA} # {BOB}", 0o600, "comments need a line"),
+        (f"{HEX} ana.lindqvist@example.com", 0o600, "looks like a name"),
+        (f"{HEX} ana-lindqvist-of-the-payments-team", 0o600, "looks like a name"),
+        (f"ana {HEX} team=payments-platform-europe", 0o600, "looks like a name"),
+        (f"ana {ANA} -l team=a;b", 0o600, "followed by a label selector"),
+        (f"ana {ANA} -l team=a\nana {ANA}", 0o600, "other rights"),
         (f"ana {ANA}\nbob {ANA}", 0o600, "the same token"),
     ],
 )
@@ -282,6 +282,7 @@ def test_weak_token_files_are_refused(tmp_path: Path, text: str, mode: int, word
         "--user-header X-User --trusted-proxy 0.0.0.0/0",
         "--user-header Cookie --trusted-proxy 127.0.0.1",
         "--action-users ana",
+        "--user-header X-User --trusted-proxy 127.0.0.1 --action-users=-l",
         "--action-tokens missing",
     ],
 )

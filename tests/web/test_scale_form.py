@@ -23,6 +23,6 @@ def test_form_shows_the_number_that_it_edits(tmp_path: Path) -> None:
         site.spec.write_text(text)
         site.setup.service.rescan()
         await site.setup.host.sleep(10)
-        assert "the spec has 2 and 1 spare" in (await site.get("/actions/web/scale")).text
+        assert "The spec has 2 and 1 spare" in (await site.get("/actions/web/scale")).text
 
     run_site(tmp_path, story, Access(token_file(tmp_path)))

@@ -34,6 +34,8 @@ _NO_SETTINGS = frozenset(
 SAME_SETTINGS = {"plan": "reconcile"}
 """Commands that have the settings of another one. Otherwise a plan could be for other fleets than the change."""
 
+_WITH_YES = frozenset({"scale", "selftest"})
+
 _OF_ONE_FLEET = {
     "import": {
         "all",
@@ -106,7 +108,8 @@ def _below(group: click.Group, context: click.Context, path: tuple[str, ...]) ->
 
 
 def _is_setting(command: str, key: str) -> bool:
-    if key in _OF_ONE_FLEET.get(command, ()):
+    # A confirmation is given for one action. Two commands had it as a setting in version 0.2.0.
+    if key in _OF_ONE_FLEET.get(command, ()) or (key == "yes" and command not in _WITH_YES):
         return False
     return key not in COMMAND_LINE_ONLY and (command, key) not in _NO_SETTINGS
 

@@ -22,10 +22,10 @@ from controller.cli.handlers.edit_spec import (
     write_recorded,
 )
 from controller.cli.handlers.load_specs import load_specs
+from controller.cli.handlers.local_actions import CommandOptions
 from controller.cli.handlers.preview import as_daemon_reads, daemon_note, fleets_beside, preview
 from controller.cli.handlers.reconcile import ReconcileRequest, reconcile_fleets
 from controller.cli.handlers.reconcile_output import document, print_result
-from controller.cli.handlers.scale_set_tags import CommandOptions
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
 from controller.cli.output.suggested_command import suggested_command

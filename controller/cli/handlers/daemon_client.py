@@ -1,9 +1,10 @@
-"""Reads from the HTTP API of a running daemon, for ``--server``. Proxy settings are ignored."""
+"""Uses the HTTP API of a running daemon, for ``--server``. Proxy settings are ignored, and no redirect is followed."""
 
 from __future__ import annotations
 
 import json
 import zlib
+from contextlib import suppress
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import TYPE_CHECKING, Any
@@ -19,8 +20,11 @@ if TYPE_CHECKING:
 
     from controller.cli.output.printer import Printer
     from controller.formats.views.tables import Item
+    from providers.base import Document
 
 TIMEOUT_SECONDS = 10.0
+ACTION_SECONDS = 90.0
+"""Longer than a daemon takes for the plan of an action."""
 MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 """Ten times what a thousand fleets of a thousand instances need."""
 
@@ -29,7 +33,8 @@ PAGE_ITEMS = 2000
 _HEADERS = {"Accept": "application/json, text/plain", "Accept-Encoding": "gzip"}
 _MAX_REASON_BYTES = 1000
 _MAX_NAMES = 20
-_OK, _NOT_FOUND, _WRONG_HOST, _NO_ANSWER = 200, 404, 421, 503
+_OK, _NOT_FOUND, _NO_POST, _WRONG_HOST, _NO_ANSWER = 200, 404, 405, 421, 503
+_IN_DOUBT = "the action may have been carried out: check the fleet before you repeat it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,30 +94,60 @@ class Server:
         """Get the text at a path."""
         return self._get(path, query).decode("utf-8", errors="replace")
 
+    def post(self, path: str, document: Document, token: str, *, changes: bool) -> Item:
+        """Send an action, and return the answer, which may have an ``error``. ``changes``: it is a confirmation."""
+        headers: dict[str, str | bytes] = {"Content-Type": "application/json"}
+        if token:
+            headers["Authorization"] = f"Bearer {token}".encode()
+        try:
+            status, content_type, body = self._request(path, {}, (headers, json.dumps(document)))
+        except CommandError as error:
+            if changes:
+                error.hint = _IN_DOUBT
+            raise
+        with suppress(ValueError):
+            found = json.loads(body)
+            if isinstance(found, dict) and ("code" in found or "done" in found):
+                return found
+        if status in {_NOT_FOUND, _NO_POST} and content_type != "application/json":
+            raise self._unexpected("it has no API for actions; upgrade it")
+        failure = self._failure(status, content_type, body)
+        if changes and status != _NO_ANSWER:
+            failure.hint = _IN_DOUBT
+        raise failure
+
     def _get(self, path: str, query: Mapping[str, str | Sequence[str]]) -> bytes:
         status, content_type, body = self._request(path, query)
         if status == _OK:
             return body
+        raise self._failure(status, content_type, body)
+
+    def _failure(self, status: int, content_type: str, body: bytes) -> CommandError:
         if status == _NOT_FOUND and content_type == "application/json":
-            raise CommandError(_error_in(body), hint=self._known_fleets())
+            return CommandError(_error_in(body), hint=self._known_fleets())
         if status == _NO_ANSWER and content_type == "application/json":
-            raise CommandError(legible(_error_in(body)), code=Exit.THROTTLED)
+            return CommandError(legible(_error_in(body)), code=Exit.THROTTLED)
         if status == _WRONG_HOST and content_type == "text/plain":
             reason = legible(body[:_MAX_REASON_BYTES].decode("utf-8", errors="replace").strip())
-            raise CommandError(f"{self.url}: {reason}", code=Exit.UNREACHABLE)
-        raise self._unexpected(f"HTTP status {status}")
+            return CommandError(f"{self.url}: {reason}", code=Exit.UNREACHABLE)
+        return self._unexpected(f"HTTP status {status}")
 
     def _request(
-        self, path: str, query: Mapping[str, str | Sequence[str]]
+        self,
+        path: str,
+        query: Mapping[str, str | Sequence[str]],
+        sent: tuple[Mapping[str, str | bytes], str] | None = None,
     ) -> tuple[int, str, bytes]:
+        """``sent`` are the headers and the body of a POST."""
+        (headers, body), seconds = sent or ({}, None), ACTION_SECONDS if sent else TIMEOUT_SECONDS
         parts = urlsplit(self.url)
         connect = HTTPSConnection if parts.scheme == "https" else HTTPConnection
-        connection = connect(parts.hostname or "", parts.port, timeout=TIMEOUT_SECONDS)
+        connection = connect(parts.hostname or "", parts.port, timeout=seconds)
         target = (
             parts.path.rstrip("/") + path + (f"?{urlencode(query, doseq=True)}" if query else "")
         )
         try:
-            connection.request("GET", target, headers=_HEADERS)
+            connection.request("POST" if sent else "GET", target, body, {**_HEADERS, **headers})
             response = connection.getresponse()
             if self.printer and (warning := response.headers.get(WARNING)):
                 self.printer.message(f"evenkeel: warning: {legible(unquote(warning))}")

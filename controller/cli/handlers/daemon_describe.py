@@ -8,6 +8,7 @@ from urllib.parse import quote
 from controller.cli.handlers.daemon_client import Server
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
+from controller.cli.output.template_history import print_history
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -28,6 +29,13 @@ def rollout_at(url: str, name: str, printer: Printer) -> int:
         _print(Server(url, printer).text(path, form="text", width=width), printer)
     else:
         printer.document(Server(url, printer).document(path))
+    return Exit.DONE
+
+
+def history_at(url: str, name: str, printer: Printer) -> int:
+    """Print the templates of a fleet that the daemon has. Raises ``CommandError``."""
+    path = f"/api/v1/fleets/{quote(name, safe='', errors='replace')}/rollout/history"
+    print_history(Server(url, printer).document(path), printer)
     return Exit.DONE
 
 

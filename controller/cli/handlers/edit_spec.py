@@ -10,16 +10,19 @@ from typing import TYPE_CHECKING
 
 from controller.cli.config.loaded_fleets import paths_to_reconcile
 from controller.cli.handlers.audit_recording import Recording, commit_of, open_trail, start_trail
+from controller.cli.handlers.fleet_context import failure_code
 from controller.cli.handlers.preview import (
     as_daemon_reads,
     check_reaches_daemon,
     daemon_note,
     preview,
 )
+from controller.cli.output.action_text import painted_diff
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.plan_text import plan_text
-from controller.cli.output.screen import Paint, legible
+from controller.cli.output.screen import legible
 from controller.cli.output.suggested_command import suggested_command
+from controller.engine.actions.requests import ActionError, BadRequestError
 from controller.engine.actions.spec_changes import EditRecorder
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
@@ -32,8 +35,8 @@ from controller.spec.yaml.edit import EditError
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from controller.cli.handlers.local_actions import CommandOptions
     from controller.cli.handlers.preview import Preview
-    from controller.cli.handlers.scale_set_tags import CommandOptions
     from controller.cli.output.printer import Printer
     from controller.cli.output.screen import Screen
     from controller.engine.actions.spec_changes import SpecChange
@@ -45,14 +48,16 @@ COMMIT_NOTE = (
     "The file is in a git checkout, and the change still has to be committed: "
     "a daemon reads commits, not edited files."
 )
-_PAINTS = {"+": Paint.ADDED, "-": Paint.REMOVED, "@": Paint.MUTED}
 
 
 @contextmanager
 def edit_errors() -> Iterator[None]:
-    """Raise ``CommandError`` in place of ``EditError``."""
+    """Raise ``CommandError`` in place of ``EditError`` and ``ActionError``."""
     try:
         yield
+    except ActionError as error:
+        code = Exit.USAGE if isinstance(error, BadRequestError) else failure_code(error.cause)
+        raise CommandError(error.message, hint=error.hint, code=code) from error
     except EditError as error:
         raise CommandError(error.message, hint=error.hint) from error
 
@@ -189,10 +194,7 @@ def plans_text(planned: Preview, printer: Printer) -> str:
 
 def diff_text(edit: SpecEdit, screen: Screen) -> str:
     """Return the diff of an edit, in colours if the screen has them."""
-    lines = map(legible, edit.diff.split("\n"))
-    return "\n".join(
-        screen.paint(one, _PAINTS[one[0]]) if one[:1] in _PAINTS else one for one in lines
-    )
+    return painted_diff(edit.diff, screen)
 
 
 def print_diff(edit: SpecEdit, printer: Printer) -> None:

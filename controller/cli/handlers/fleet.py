@@ -1,54 +1,81 @@
-"""The commands ``pause``, ``resume`` and ``approve``."""
+"""Carries out an action without a daemon: as an edit of the spec, or in Azure."""
 
 from __future__ import annotations
 
-import os
-import sys
+from dataclasses import replace
 from typing import TYPE_CHECKING
-
-import click
 
 from controller.cli.handlers.edit_spec import edit_errors, edit_spec, plans_text
 from controller.cli.handlers.load_specs import select_one
-from controller.cli.handlers.preview import preview
+from controller.cli.handlers.local_actions import act_in_azure, write_or_plan
+from controller.cli.handlers.preview import preview, read_pause
+from controller.cli.output.action_text import is_agreed
 from controller.cli.output.exit_codes import CommandError
 from controller.cli.output.suggested_command import suggested_command
+from controller.core.model.interventions import PAUSED
 from controller.core.protection.approval_tokens import is_token_of
-from controller.engine.actions.spec_changes import approving, pausing, resuming
-from controller.engine.system.users import person_of
+from controller.engine.actions.spec_changes import spec_change
+from controller.engine.actions.table import ActionName
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.cli.handlers.local_actions import CommandOptions
     from controller.cli.handlers.preview import Preview
-    from controller.cli.handlers.scale_set_tags import CommandOptions
+    from controller.engine.actions.requests import ActionRequest
+    from controller.engine.actions.spec_changes import SpecChange
     from controller.spec.values import Fleet
 
 
-def set_paused(options: CommandOptions, name: str, *, paused: bool) -> int:
-    """Run ``pause`` or ``resume``, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(options.load_specs(name), name)
+def act(options: CommandOptions, requests: Sequence[ActionRequest]) -> int:
+    """Run an action for the fleets that the requests name, and return the exit code. Raises ``CommandError``."""
+    specs = options.load_specs(*(one.key for one in requests))
+    asked: dict[str, tuple[Fleet, ActionRequest]] = {}
+    for request in requests:
+        fleet = select_one(specs, request.key)
+        earlier = asked[fleet.ref.id][1].instances if fleet.ref.id in asked else ()
+        asked[fleet.ref.id] = fleet, replace(request, instances=(*earlier, *request.instances))
+    fleet, request = next(iter(asked.values()))
+    if not request.is_about_spec:
+        return act_in_azure(options, list(asked.values()))
+    if request.action is ActionName.APPROVE:
+        request = replace(request, approval=_token(options, fleet, request.approval))
     with edit_errors():
-        person, reason = person_of(os.environ), options.recording.reason
-        change = pausing(fleet, person, reason) if paused else resuming(fleet)
+        change = spec_change(request, fleet)
+    if _is_overruled(options, request, fleet, change):
+        if not change.is_needed:
+            return act_in_azure(options, [(fleet, request)])
+        write_or_plan(options, [(replace(fleet, suspended=False), request)])
     return edit_spec(options, fleet, change)
 
 
-def approve(options: CommandOptions, name: str, token: str | None) -> int:
-    """Run ``approve``, and return the exit code. Raises ``CommandError``."""
-    fleet = select_one(options.load_specs(name), name)
+def _is_overruled(
+    options: CommandOptions, request: ActionRequest, fleet: Fleet, change: SpecChange
+) -> bool:
+    """Whether a pause or a resumption in a tag would make the spec ineffective. An edit that pauses does not wait for Azure."""
+    is_resume = request.action is ActionName.RESUME
+    if not (is_resume or (request.action is ActionName.PAUSE and not change.is_needed)):
+        return False
+    pause = read_pause(options, fleet)
+    return pause is not None and (pause.what == PAUSED) == is_resume
+
+
+def _token(options: CommandOptions, fleet: Fleet, token: str) -> str:
+    """Return the token to approve."""
     planned = preview(options, [fleet])
     needed = next((plan.approval for plan in planned.result.plans), None)
     waiting = needed.token if needed and not needed.given else None
-    if token is None:
-        token = _confirmed(options, fleet, planned, waiting)
+    if not token:
+        return _confirmed(options, fleet, planned, waiting)
     # Only the daemon sees some causes, such as a takeover, so a plan without one proves nothing.
-    elif not is_token_of(fleet, token) or waiting not in {None, token}:
+    if not is_token_of(fleet, token) or waiting not in {None, token}:
         raise CommandError(
             f"the token {token} does not match the pending approval of fleet {fleet.title}",
             hint="it belongs to another fleet, or the spec has changed since. A token for a git revision "
             "goes into the file approvals in the daemon's state directory. To see the plan:",
             command=suggested_command("approve", fleet.title, options=["--dry-run"]),
         )
-    return edit_spec(options, fleet, approving(fleet, token))
+    return token
 
 
 def _confirmed(options: CommandOptions, fleet: Fleet, planned: Preview, waiting: str | None) -> str:
@@ -68,8 +95,7 @@ def _confirmed(options: CommandOptions, fleet: Fleet, planned: Preview, waiting:
     printer = options.printer
     if printer.output == "text":
         printer.data(plans_text(planned, printer))
-        is_terminal = printer.out.live and sys.stdin is not None and sys.stdin.isatty()
-        if is_terminal and click.confirm("Approve this plan?", err=True):
+        if is_agreed("Approve this plan?", printer):
             return waiting
     raise CommandError(
         "nothing was approved",

@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 import tempfile
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -19,17 +19,20 @@ from controller.cli.handlers.reconcile_output import Result
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.model import manager
+from controller.core.model.interventions import Intervention, pause_of
 from controller.core.model.tags import MANAGER
+from controller.engine.observe.fleet import observe_scale_set
 from controller.engine.observe.other_fleets import fleets_of_command
 from controller.engine.reconciler import reconcile_once
 from controller.engine.system.state_directory import running_daemon
 from controller.sources.spec_edit import is_pipe
 from controller.spec.model.fleet import APPROVE
+from providers.errors import ProviderError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from controller.cli.handlers.scale_set_tags import CommandOptions
+    from controller.cli.handlers.local_actions import CommandOptions
     from controller.engine.pass_report import PassReport
     from controller.engine.setup.compose import Composition
     from controller.sources.spec_edit import SpecEdit
@@ -81,6 +84,13 @@ def preview(options: CommandOptions, fleets: Sequence[Fleet]) -> Preview:
         failure_code(failed[0].error) if failed else Exit.DONE,
         {one.fleet: record for one in reports if (record := _daemon_record(one))},
     )
+
+
+def read_pause(options: CommandOptions, fleet: Fleet) -> Intervention | None:
+    """Return the pause or resumption in the tags of a scale set; None also if it cannot be read, which the plan reports."""
+    with suppress(CommandError, ProviderError), _reading(options) as opened:
+        return pause_of(fleet, opened.run(observe_scale_set(fleet, opened.provider, opened.clock)))
+    return None
 
 
 def fleets_beside(options: CommandOptions, fleets: Sequence[Fleet]) -> tuple[Fleet, ...]:

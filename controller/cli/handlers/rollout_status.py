@@ -4,21 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.cli.handlers.fleet_context import context_of, dry_pass
+from controller.cli.handlers.fleet_context import context_of, dry_pass, observed_of
 from controller.cli.handlers.open_provider import open_provider
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.rollout_text import RolloutStatus, status_document, status_lines
+from controller.cli.output.template_history import print_history
 from controller.core.cost.estimate import with_cost
 from controller.core.later_steps import with_later_steps
-from controller.core.model import manager
-from controller.core.model.tags import MANAGER
-from controller.core.rollout import advance
-from controller.core.rollout.progress import parse_progress, read_progress
+from controller.engine.actions.rollout import daemon_with_other_template
+from controller.formats.documents.rollout_history import history_document
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.output.printer import Printer
-    from controller.core.context.planning_context import PlanningContext
     from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
 
@@ -37,6 +35,14 @@ def show_rollout(fleet: Fleet, source: ProviderOptions, printer: Printer) -> int
     return Exit.DONE
 
 
+def show_history(fleet: Fleet, source: ProviderOptions, printer: Printer) -> int:
+    """Run ``rollout history``, and return the exit code. Raises ``CommandError``."""
+    with open_provider(source, read_only=True) as composition:
+        observed = observed_of(composition.run(dry_pass(fleet, composition)))
+    print_history(history_document(fleet, observed), printer)
+    return Exit.DONE
+
+
 def status_of(fleet: Fleet, report: PassReport) -> RolloutStatus:
     """Return the status after a pass. Raises ``CommandError`` if the pass has failed."""
     context = context_of(fleet, report)
@@ -48,28 +54,3 @@ def status_of(fleet: Fleet, report: PassReport) -> RolloutStatus:
         whole = with_later_steps(fleet, report.observed, report.memory, plan)
         plan = with_cost(plan.cost.prices, fleet, report.observed, whole)
     return RolloutStatus(context, plan, report.status)
-
-
-def differs_from_record(context: PlanningContext) -> bool:
-    """Whether the fleet was last reconciled with other templates or pools than this spec has."""
-    own = parse_progress(advance.tag_value(context, advance.advance(context).values()))
-    return any(
-        key not in own or own[key].target != one.target
-        for key, one in read_progress(context.observed).items()
-    )
-
-
-def daemon_with_other_template(context: PlanningContext) -> str:
-    """Return the host of a daemon whose spec has other templates or pools than this one; empty if there is none."""
-    scale_set = context.observed.scale_set
-    record = manager.parse(scale_set.tags.get(MANAGER)) if scale_set else None
-    if (
-        record is None
-        or record.is_command
-        or not record.is_valid(context.now)
-        or record.spec == manager.spec_of(context.fleet)
-    ):
-        return ""
-    stored = {key: one.target for key, one in read_progress(context.observed).items()}
-    own = {one.key: one.target for one in advance.advance(context).values()}
-    return record.host if stored and stored != own else ""

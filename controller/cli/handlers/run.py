@@ -60,8 +60,8 @@ from controller.engine.system.systemd import Notifier
 from controller.engine.system.users import actor_of
 from controller.formats.views.phrases import moment
 from controller.sources.allowed_groups import RestrictedSource
+from controller.web.action_desk import ActionSetup
 from controller.web.action_offers import Offers
-from controller.web.action_pages import ActionSetup
 from controller.web.allowed_hosts import ANY, AllowedHosts, host_of
 from controller.web.api import fleet_text, fleet_work
 from controller.web.fleet_cards import card_of, fleet_rows, health_in
@@ -170,7 +170,9 @@ def _invocation(request: RunRequest) -> Invocation:
     host, port = request.listen
     is_needed = request.source.provider != "azure" and host in _LOOPBACK and port
     server = {"--server": [f"localhost:{port}"]} if is_needed else {}
-    return replace(request.printer.invocation, server=server, server_acts=False)
+    return replace(
+        request.printer.invocation, server=server, server_acts=request.access is not None
+    )
 
 
 def raise_open_file_limit() -> None:

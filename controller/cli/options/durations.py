@@ -4,30 +4,42 @@ from __future__ import annotations
 
 import math
 import re
-from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
+from controller.engine.actions.table import parse_duration, parse_end
+
 if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
     from typing import Any
 
+T = TypeVar("T")
+
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
-_DURATION = re.compile(r"(?:(\d{1,4})d)?(?:(\d{1,5})h)?(?:(\d{1,6})m)?")
 _UNITS = re.compile("".join(rf"(?:(\d{{1,12}}(?:\.\d+)?){unit})?" for unit in "hms"))
 
 
 def read_duration(
     _context: click.Context, _parameter: click.Parameter, given: str | None
 ) -> float | None:
-    """Return the seconds of ``--for``. A number needs a unit: what is meant for days must not end after seconds."""
-    if given is None:
-        return None
-    found = _DURATION.fullmatch(given.strip())
-    days, hours, minutes = (int(one or 0) for one in found.groups()) if found else (0, 0, 0)
-    if not (days or hours or minutes):
-        raise click.BadParameter(f"{given!r} is not a duration, such as 30m, 12h, 7d or 1d12h")
-    return timedelta(days=days, hours=hours, minutes=minutes).total_seconds()
+    """Return the seconds of ``--for``."""
+    return _parsed(parse_duration, given)
+
+
+def read_end(
+    _context: click.Context, _parameter: click.Parameter, given: str | None
+) -> datetime | None:
+    """Return the time of ``--until``."""
+    return _parsed(parse_end, given)
+
+
+def _parsed(parse: Callable[[str], T], given: str | None) -> T | None:
+    try:
+        return None if given is None else parse(given)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
 
 
 def has_unit(text: str) -> bool:

@@ -57,7 +57,7 @@ def _with_fleets(vms: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...
 
 
 check_only_option = click.option(
-    "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Only check; change nothing."
+    "--dry-run", is_flag=True, envvar="EVENKEEL_DRY_RUN", help="Show the plan; change nothing."
 )
 owner_option = click.option(
     "--owner", metavar="NAME", help="Person or team responsible. Default: your user name."

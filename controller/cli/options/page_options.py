@@ -1,4 +1,4 @@
-"""Options of ``run`` that switch on the actions of the status page."""
+"""Options of ``run`` that switch on the actions of the status page and of the API."""
 
 from __future__ import annotations
 
@@ -10,15 +10,26 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from controller.web.identity import Access, TokenFileError, read_tokens
+from controller.web.identity import Access, TokenFileError, read_people, with_selector
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
+
+    from controller.core.acceptance.selector import Selector
 
 
 _OF_BROWSERS = re.compile(
     r"host|origin|referer|cookie|authorization|user-agent|connection|(accept|content|sec)(-.*)?"
 )
+
+
+class _Users(click.types.StringParamType):
+    """Users with an optional selector."""
+
+    def split_envvar_value(self, rv: str) -> Sequence[str]:
+        """Split at semicolons and line ends if there is a selector, which has spaces and commas."""
+        words = rv.replace(";", " ").split()
+        return re.findall(r"[^;\n]*[^;\s][^;\n]*", rv) if "-l" in words else rv.split()
 
 
 def _split(given: tuple[str, ...]) -> Iterator[str]:
@@ -53,14 +64,14 @@ _OPTIONS = (
         envvar="EVENKEEL_ACTION_TOKENS",
         type=click.Path(path_type=Path),
         metavar="FILE",
-        help="Allow actions on the status page with the tokens in this file, which has a line NAME TOKEN for each person.",
+        help="Allow actions with the tokens in this file, which has a line NAME TOKEN [-l SELECTOR] for each person.",
     ),
     click.option(
         "--user-header",
         envvar="EVENKEEL_USER_HEADER",
         metavar="HEADER",
         callback=_header,
-        help="Allow actions on the status page for the user that a proxy names in this header. Needs --trusted-proxy.",
+        help="Allow actions for the user that a proxy names in this header. Needs --trusted-proxy.",
     ),
     click.option(
         "--trusted-proxy",
@@ -74,8 +85,9 @@ _OPTIONS = (
         "--action-users",
         multiple=True,
         envvar="EVENKEEL_ACTION_USERS",
+        type=_Users(),
         metavar="NAME",
-        help="With --user-header: only these users may act; can be repeated. Default: all",
+        help="With --user-header: only these users may act, and with 'NAME -l SELECTOR' only on fleets with these labels; can be repeated. Default: all",
     ),
 )
 
@@ -104,14 +116,29 @@ def _access(
         raise click.UsageError(
             "use --user-header together with --trusted-proxy: any client can send a header"
         )
-    names = frozenset(map(str.lower, _split(users)))
+    selectors = _selectors(users)
+    names = frozenset(selectors)
     if users and not (header and names):
         raise click.UsageError("--action-users needs names, and --user-header")
     if file is None and not header:
         return None
     try:
         if file is not None:
-            read_tokens(file)
+            read_people(file)
     except TokenFileError as error:
         raise click.BadParameter(str(error), param_hint="--action-tokens") from error
-    return Access(file, header, proxies, names)
+    return Access(file, header, proxies, names, selectors)
+
+
+def _selectors(users: tuple[str, ...]) -> dict[str, tuple[Selector, ...]]:
+    """Return the users with their selectors. The rights of a user who is named several times add up."""
+    found: dict[str, tuple[Selector, ...]] = {}
+    for entry in users:
+        try:
+            names, selectors = with_selector(entry)
+        except ValueError as error:
+            raise click.BadParameter(str(error), param_hint="--action-users") from error
+        for name in map(str.lower, _split((names,))):
+            is_unlimited = not selectors or found.get(name) == ()
+            found[name] = () if is_unlimited else (*found.get(name, ()), *selectors)
+    return found

@@ -35,8 +35,6 @@ _OVERRIDE = re.compile(r"([0-9a-f]{4})!([0-9]{1,4})((?:;[^;]*)+)")
 _BASIS = re.compile(r"([0-9]{1,4})\.([0-9a-f]{4})")
 _EDIT = re.compile(r"([0-9]{1,4})@(.*)")
 _PEAK = re.compile(rf"([0-9]{{1,4}})@({tag_values.TIME})")
-_SPECIAL = re.compile(r"[\x00-\x1f\x7f%+;\ud800-\udfff\U00010000-\U0010ffff]|[^\S ]")
-_ESCAPED = re.compile(r"(?:%[0-9A-F]{2})+")
 
 
 class Basis(NamedTuple):
@@ -182,7 +180,7 @@ def _override(entry: re.Match[str]) -> Override | None:
     until = _time(fields.get("u", ""))
     if until is None:
         return None
-    owner, reason = (_unescape(fields.get(letter, "")) for letter in "or")
+    owner, reason = (tag_values.unescape(fields.get(letter, "")) for letter in "or")
     return Override(int(entry[2]), until, owner or "unknown", reason, "m" in fields)
 
 
@@ -236,30 +234,11 @@ def _format_startup(duration: timedelta) -> str:
 
 def _format_override(key: str, one: Override) -> str:
     start = f"{key}!{one.replicas}{';m' * one.is_minimum};u{_format_end(one.until)}"
-    start += f";o{_escape(one.owner, MAX_OWNER)}"
-    reason = _escape(one.reason, VALUE_LIMIT - len(start) - 2)
+    start += f";o{tag_values.escape(one.owner, MAX_OWNER)}"
+    reason = tag_values.escape(one.reason, VALUE_LIMIT - len(start) - 2)
     return f"{start};r{reason}" if reason else start
 
 
 def stored_length(text: str) -> int:
     """Return how many characters a text has in ``evenkeel-replicas``."""
-    return len(_escape(text))
-
-
-def _escape(text: str, limit: int | None = None) -> str:
-    """Write a text without spaces and semicolons, shortened to ``limit`` characters."""
-    if limit is not None:
-        text = text[:limit]
-        while stored_length(text) > limit:
-            text = text[:-1]
-    escaped = _SPECIAL.sub(
-        lambda one: "".join(f"%{byte:02X}" for byte in one[0].encode(errors="replace")), text
-    )
-    return escaped.replace(" ", "+")
-
-
-def _unescape(text: str) -> str:
-    return _ESCAPED.sub(
-        lambda one: bytes.fromhex(one[0].replace("%", "")).decode(errors="replace"),
-        text.replace("+", " "),
-    )
+    return len(tag_values.escape(text))

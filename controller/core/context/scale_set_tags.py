@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import pace
 from controller.core.lifecycle import naming_record as naming
-from controller.core.model import manager, serials, tag_values, tags, young_spot
+from controller.core.model import interventions, manager, serials, tag_values, tags, young_spot
 from controller.core.model.observed import Serials
 from controller.core.model.snapshots import parse_serials
 
@@ -132,7 +132,7 @@ def _found(observed: Observed) -> Mapping[str, str]:
 def _base(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, str]:
     """Return the present tags, overridden by those of the spec, the owner tag and the record of this controller."""
     own = {tags.OWNER: tags.owner_mark(fleet.ref), **manager.new_record(fleet, found, now)}
-    return {**found, **fleet.tags, **own, **naming.tag(fleet)}
+    return {**interventions.without_ended(fleet, found), **fleet.tags, **own, **naming.tag(fleet)}
 
 
 def _first_approval(now: datetime) -> dict[str, str]:

@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.interventions import with_interventions
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -17,9 +19,10 @@ if TYPE_CHECKING:
 
 
 def as_it_exists(fleet: Fleet, scale_set: ScaleSet | None) -> Fleet:
-    """Return the fleet with the region, zones and fault domains of its scale set."""
+    """Return the fleet with the region, zones and fault domains of its scale set, and with the interventions in its tags."""
     if scale_set is None:
         return fleet
+    fleet = with_interventions(fleet, scale_set)
     location = scale_set.location or fleet.ref.location
     placement = _placement(fleet.placement, scale_set)
     # The usual case. Each pass calls this several times.

@@ -6,6 +6,7 @@ base 36, which takes five characters.
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import TYPE_CHECKING
@@ -22,6 +23,8 @@ TIME = "[0-9a-z]{5}"
 """The pattern of a time."""
 
 _DIGITS = "0123456789abcdefghijklmnopqrstuvwxyz"
+_SPECIAL = re.compile(r"[\x00-\x1f\x7f%+;\ud800-\udfff\U00010000-\U0010ffff]|[^\S ]")
+_ESCAPED = re.compile(r"(?:%[0-9A-F]{2})+")
 _CLOCK_DIFFERENCE = timedelta(minutes=6)
 
 
@@ -76,6 +79,26 @@ def next_minute(now: datetime) -> datetime:
 def not_later(moment: datetime | None, now: datetime) -> datetime | None:
     """Return a stored time, or the present one if a wrong clock has written a time in the future."""
     return next_minute(now) if moment and moment > now + _CLOCK_DIFFERENCE else moment
+
+
+def escape(text: str, limit: int | None = None) -> str:
+    """Write a text without spaces and semicolons, shortened to ``limit`` characters."""
+    if limit is not None:
+        text = text[:limit]
+        while len(escape(text)) > limit:
+            text = text[:-1]
+    escaped = _SPECIAL.sub(
+        lambda one: "".join(f"%{byte:02X}" for byte in one[0].encode(errors="replace")), text
+    )
+    return escaped.replace(" ", "+")
+
+
+def unescape(text: str) -> str:
+    """Read what ``escape`` has written."""
+    return _ESCAPED.sub(
+        lambda one: bytes.fromhex(one[0].replace("%", "")).decode(errors="replace"),
+        text.replace("+", " "),
+    )
 
 
 @cache

@@ -18,6 +18,7 @@ from controller.core.disruption.disruption_records import records_by_name
 from controller.core.migration.share import old_vms_in_place
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.fleet_intent import is_deletion_requested
+from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import Removal
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
@@ -99,7 +100,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     has waited for approval for the whole period: otherwise, one forgotten request would hold every small deletion in the
     subscription.
     """
-    fleet = with_counts(fleet, observed)
+    fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet)
     tags = _tags(observed)
     used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))

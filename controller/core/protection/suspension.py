@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.model import interventions
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.suggestions import suggest
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.spec.values import Fleet, Suspension
+    from providers.base import ScaleSet
 
 _NAMES = {
     Process.CREATE: "creations",
@@ -36,6 +39,23 @@ def describe_pause(fleet: Fleet) -> str:
     who = f" by {fleet.paused_by}" if fleet.paused_by else ""
     why = fleet.pause_reason or "it is observed but not changed"
     return f"the fleet is paused{who}: {why}"
+
+
+def pause_notes(fleet: Fleet, scale_set: ScaleSet | None) -> Iterator[str]:
+    """Say why the whole fleet is paused, or why it is not although its spec says so, and how that ends."""
+    if fleet.suspended:
+        yield describe_pause(fleet)
+    pause = interventions.pause_of(fleet, scale_set)
+    if pause is None:
+        return
+    when = f" at {pause.at:%Y-%m-%d %H:%M} UTC" if pause.at else ""
+    if pause.what == interventions.PAUSED:
+        yield f"the pause was set{when} in a tag, not in the spec; it lasts until {suggest('resume', fleet.title)}"
+    else:
+        yield (
+            f"{pause.owner} resumed the fleet{when}{f' ({pause.reason})' * bool(pause.reason)}, although its spec has "
+            "suspend: true; remove that line, or the next edit of the spec pauses the fleet again"
+        )
 
 
 def active(fleet: Fleet, process: Process, now: datetime) -> Suspension | None:

@@ -111,8 +111,7 @@ def _shortages(context: PlanningContext) -> Iterator[str]:
 
 
 def _guards(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
-    if context.fleet.suspended:
-        yield suspension.describe_pause(context.fleet)
+    yield from suspension.pause_notes(context.fleet, context.observed.scale_set)
     yield from fleet_deletion.notes(context)
     yield from suspension.notes(context.fleet, context.now)
     yield from _overshoot(context, draft)

@@ -1,91 +1,75 @@
-"""What a person asks a daemon to do, and what that would lead to."""
+"""What an action of a daemon would lead to, as a person sees it before confirming."""
 
 from __future__ import annotations
 
 import hashlib
 import json
-from dataclasses import dataclass, field
-from enum import StrEnum
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.engine.actions.requests import ActionError, ActionRequest, Person
+from controller.engine.actions.table import ACTIONS, ActionName
 from controller.formats.views.plan_rows import later_rows, rows_of
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from datetime import datetime
-
-    from controller.engine.pass_report import PassReport
+    from controller.engine.actions.writer import Decided
     from controller.formats.views.plan_rows import PlanView
     from controller.sources.spec_edit import SpecEdit
     from controller.spec.values import Fleet
-    from providers.base import ScaleSet
 
-
-class ActionName(StrEnum):
-    """The actions, called like their commands."""
-
-    SCALE = "scale"
-    HOLD = "hold"
-    RELEASE = "release"
-    APPROVE = "approve"
-    PAUSE = "pause"
-    RESUME = "resume"
-
-    @property
-    def is_for_instance(self) -> bool:
-        """Whether it applies to one VM."""
-        return self in {ActionName.HOLD, ActionName.RELEASE}
-
-
-class ActionError(Exception):
-    """An action is not possible, and nothing was changed. The message says why and what to do."""
+__all__ = [
+    "ActionError",
+    "ActionName",
+    "ActionRequest",
+    "Confirmed",
+    "Person",
+    "PlanChangedError",
+    "Proposal",
+]
 
 
 @dataclass(frozen=True, slots=True)
-class Person:
-    """Who asks for an action. ``proof`` says how that is known, such as ``token``."""
+class Confirmed:
+    """What a person has seen: a digest of the action and its spec, and the rows of its plan."""
 
-    name: str
-    proof: str
+    digest: str
+    rows: frozenset[tuple[str, ...]]
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ActionRequest:
-    """An action on the fleet with the key ``key``. ``until`` is the end of a hold or of an overridden count."""
-
-    action: ActionName
-    key: str
-    person: Person
-    reason: str = ""
-    instance: str = ""
-    pool: str = ""
-    replicas: int = 0
-    until: datetime | None = None
+    def covers(self, other: Confirmed) -> bool:
+        """Whether another plan does nothing that this one does not show. Work that was done meanwhile may be missing."""
+        return self.digest == other.digest and other.rows <= self.rows
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Proposal:
-    """An action with its effect: an ``edit`` of the spec, or ``tags`` of the VM, or the ``scale_set`` with new tags.
+    """An action with its effect: an ``edit`` of the spec, a line in the file of approvals, what was ``decided``, or several.
 
     ``what`` is its sentence in the audit trail. ``view`` is the plan after it; None if the fleet is paused by it.
-    ``by_hand`` says why the daemon cannot write the edit, and what to do; empty if it can. ``report`` is the observation.
+    ``by_hand`` says why the daemon cannot write the edit, and what to do; empty if it can.
     """
 
     request: ActionRequest
     fleet: Fleet
     what: str
+    headline: str
     view: PlanView | None = None
     edit: SpecEdit | None = None
     by_hand: str = ""
-    tags: Mapping[str, str | None] = field(default_factory=dict)
-    scale_set: ScaleSet | None = None
+    uses_approvals_file: bool = False
+    decided: Decided | None = None
     warnings: tuple[str, ...] = ()
-    report: PassReport | None = None
+    notes: tuple[str, ...] = ()
 
     @property
-    def digest(self) -> str:
-        """A value that changes with what a person has confirmed, but not with times or states of VMs that stay."""
-        view = self.view
+    def is_needed(self) -> bool:
+        """Whether it changes anything."""
+        writes_tags = self.decided is not None and self.decided.is_needed
+        return self.edit is not None or self.uses_approvals_file or writes_tags
+
+    @property
+    def confirmed(self) -> Confirmed:
+        """What a confirmation stands for. It does not change with times, or with states of VMs that stay."""
+        view = None if ACTIONS[self.request.action].only_stops else self.view
         rows = (*rows_of(view), *later_rows(view)) if view else ()
         approval = view.plan.approval if view else None
         facts = [
@@ -93,11 +77,10 @@ class Proposal:
             self.what,
             self.warnings,
             self.edit.diff if self.edit else "",
-            sorted((row.symbol, *row.columns) for row in rows),
-            sorted((one.reason, one.instance or "") for one in view.plan.blocked) if view else (),
             (approval.token, approval.given) if approval else (),
         ]
-        return hashlib.sha256(json.dumps(facts).encode()).hexdigest()
+        digest = hashlib.sha256(json.dumps(facts).encode()).hexdigest()
+        return Confirmed(digest, frozenset((row.symbol, *row.columns) for row in rows))
 
 
 class PlanChangedError(Exception):

@@ -7,6 +7,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
 from controller.core.protection.approval_tokens import is_token_of
+from controller.engine.actions.requests import ActionRequest, BadRequestError
+from controller.engine.actions.scale import chosen_pool, subject_of
+from controller.engine.actions.table import ActionName
 from controller.engine.audit.recorded_provider import AuditContext
 from controller.engine.audit.trail import TrailError
 from controller.formats.text import time_text
@@ -42,6 +45,26 @@ class SpecChange:
     what: str
     is_needed: bool = True
     more: tuple[tuple[Path, Value], ...] = ()
+
+
+def spec_change(request: ActionRequest, fleet: Fleet) -> SpecChange:
+    """Return the change for a pause, a resumption, an approval with its token, or a lasting number of VMs.
+
+    Raises ``EditError`` and ``BadRequestError``.
+    """
+    if request.action is ActionName.APPROVE:
+        return approving(fleet, request.approval)
+    if request.action is ActionName.PAUSE:
+        return pausing(fleet, request.person.name, request.reason)
+    if request.action is ActionName.RESUME:
+        return resuming(fleet)
+    pool = chosen_pool(fleet, request.pool)
+    if pool.autoscale:
+        raise BadRequestError(
+            f"{subject_of(fleet, pool)} has autoscale, so its spec has no replicas to edit",
+            hint="add --for, such as --for 2h, or edit minReplicas and maxReplicas in the spec",
+        )
+    return scaling(fleet, pool.name, request.replicas or 0)
 
 
 def pausing(fleet: Fleet, person: str = "", reason: str = "") -> SpecChange:
@@ -109,7 +132,19 @@ class EditRecorder:
         self, edit: SpecEdit, action: str, why: str, write: Callable[[], Awaitable[None]]
     ) -> None:
         """Call ``write`` unless the intent cannot be recorded. Raises ``EditError``."""
-        fleet = edit.fleet
+        call = "editSpec" if edit.is_change else "applySpec"
+        await self.record_file(edit.fleet, (call, edit.file), action, why, write)
+
+    async def record_file(
+        self,
+        fleet: Fleet,
+        change: tuple[str, str],
+        action: str,
+        why: str,
+        write: Callable[[], Awaitable[None]],
+    ) -> None:
+        """The same for any file. ``change`` is the name of the call in the trail, and the file."""
+        call, file = change
         context = AuditContext(
             fleet.ref.id.lower(), fleet.name, self.actor, self.revision, fleet.spec_digest
         )
@@ -117,15 +152,15 @@ class EditRecorder:
             "kind": "intent",
             "at": time_text(self.trail.now()),
             **context.document(),
-            "call": "editSpec" if edit.is_change else "applySpec",
-            "targets": [edit.file],
-            "because": [{"target": edit.file, "reason": str(Reason.ASKED), "why": why}],
+            "call": call,
+            "targets": [file],
+            "because": [{"target": file, "reason": str(Reason.ASKED), "why": why}],
             "request": {"action": action},
         }
         try:
             intent = await self.trail.record(body)
         except TrailError as error:
-            raise EditError(f"{edit.file} was not edited: {error}") from error
+            raise EditError(f"{file} was not edited: {error}") from error
         result: Document = {"kind": "result", "intent": intent.seq, "scaleSet": context.key}
         try:
             await write()

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypeAlias
 
+from controller.core.model.interventions import approval_of
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from controller.core.model.steps import Approval
     from controller.spec.values import Fleet
-    from providers.base import Json
+    from providers.base import Json, ScaleSet
 
 ApprovalOrigin: TypeAlias = "Callable[[str], Mapping[str, Json] | None]"
 """Returns how an approval token was given outside of the specs, and ``by`` whom; None if it was not."""
@@ -24,11 +26,16 @@ def not_given(_token: str) -> Mapping[str, Json] | None:
 
 
 def approval_record(
-    fleet: Fleet, approval: Approval | None, origin: ApprovalOrigin
+    fleet: Fleet,
+    approval: Approval | None,
+    origin: ApprovalOrigin,
+    scale_set: ScaleSet | None = None,
 ) -> dict[str, Json]:
     """Return what the records of approved deletions say about the approval; empty if none was needed."""
     if approval is None:
         return {}
     in_spec = approval.token in (fleet.approval or "").split()
     given = origin(approval.token) or (SPEC if in_spec else _EARLIER)
+    if (tagged := approval_of(fleet, scale_set)) and tagged.what == approval.token:
+        given = {"from": "an action of the daemon", "by": tagged.owner}
     return {"token": approval.token, "why": approval.why, **given}

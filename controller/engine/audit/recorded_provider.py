@@ -115,6 +115,7 @@ def context_of(
 ) -> AuditContext:
     """Return the context for executing a planned pass. ``revision`` defaults to that of the spec."""
     plan = planned.plan
+    scale_set = planned.observed.scale_set if planned.observed else None
     return AuditContext(
         key=fleet.ref.id.lower(),
         fleet=fleet.name,
@@ -125,7 +126,7 @@ def context_of(
         number=planned.number,
         reasons=reasons_of(plan) if plan else {},
         serials_next=plan.reservation.next if plan else 0,
-        approval=approval_record(fleet, plan.approval, approval_origin) if plan else {},
+        approval=approval_record(fleet, plan.approval, approval_origin, scale_set) if plan else {},
         steps=plan.steps if plan else (),
     )
 

@@ -63,6 +63,19 @@ class Approvals:
             self._file = _read(self._path, self._user)
         return self._given | self._file.tokens
 
+    def add(self, token: str, comment: str) -> None:
+        """Append a token to the file. Raises ``OSError``."""
+        if self._path is None:
+            raise OSError("the daemon has no state directory")
+        flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
+        with os.fdopen(os.open(self._path, flags, 0o600), "w", encoding="utf-8") as stream:
+            # The last line may have no end.
+            stream.write(f"\n{token}  # {comment}\n")
+            stream.flush()
+            os.fsync(stream.fileno())
+        if token not in self():
+            raise OSError(self.problem or f"{self._path} is too long")
+
     @property
     def problem(self) -> str:
         """Why the file is ignored; empty if it is not."""

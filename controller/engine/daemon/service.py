@@ -148,7 +148,7 @@ class Service:
         history = composition.services.history
         self._history = history and replace(history, host=state.host)
         self.deletions = DeletionLookup(settings.audit, state.host, self._history)
-        self._approvals = Approvals(settings.tokens, state.path, settings.actor)
+        self.approvals = Approvals(settings.tokens, state.path, settings.actor)
         self._health = HealthMonitor(
             composition.monotonic_clock,
             composition.clock_problem,
@@ -194,7 +194,7 @@ class Service:
             self._composition.clock,
             self._composition.monotonic_clock,
             last_good=LastGoodSpecs(self._state.path, self.saved_specs),
-            approvals=self._approvals,
+            approvals=self.approvals,
             empty_fleets=lambda: self.store.view().empty_fleets,
             unapproved_fleets=lambda: self.store.view().unapproved_fleets,
             host=self._state.host,
@@ -271,7 +271,7 @@ class Service:
         self._health.check()
         self._log.health(self._health.problem())
         self._log.audit(self._trail)
-        self._log.approvals(self._approvals.problem)
+        self._log.approvals(self.approvals.problem)
         self.store.set_risks(self._fleet_lease.problem, self._space_warning)
         if self._watcher is not None:
             self._log.watcher(self._watcher)
@@ -363,7 +363,7 @@ class Service:
             self._trail,
             self._settings.actor,
             simulated=self._composition.region is not None,
-            approval_origin=self._approvals.origin,
+            approval_origin=self.approvals.origin,
             sharing=HistorySharing(history, self._trail, tenure) if history else None,
             host=self._state.host,
         )

@@ -114,6 +114,15 @@ class OtherFleets:
         self._seen[key] = observed
         self._unreadable.pop(key, None)
 
+    def for_preview(self) -> OtherFleets:
+        """Return a copy for a pass over a state that does not exist yet, which other fleets must not count with."""
+        return replace(
+            self,
+            _seen=dict(self._seen),
+            _unreadable=dict(self._unreadable),
+            _counted=dict(self._counted),
+        )
+
     def add_plan(self, fleet: Fleet, observed: Observed, plan: Plan) -> None:
         """Add the plan that a pass has carried out. Its observation does not show the deletions yet."""
         awaited = kept_quota.awaited(fleet, observed, plan)

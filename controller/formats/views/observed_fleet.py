@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
+from controller.core.model.interventions import with_interventions
 from controller.core.model.serials import read_open_serials
 from controller.core.model.topology import Topology, read_topology
 from controller.core.protection.deletion_blockers import DeletionBlockers, find_deletion_blockers
@@ -23,7 +24,8 @@ class ObservedFleet:
     observed: Observed
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "fleet", with_counts(self.fleet, self.observed))
+        fleet = with_interventions(self.fleet, self.observed.scale_set)
+        object.__setattr__(self, "fleet", with_counts(fleet, self.observed))
 
     def blockers(self) -> DeletionBlockers:
         """Return the VMs that cannot be deleted now, with reasons."""

@@ -8,13 +8,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.cli.handlers.load_specs import read_specs
-from controller.cli.handlers.power import PowerRequest, carry_out
-from controller.cli.handlers.scale_set_tags import FleetAccess
-from controller.cli.options.definitions import ProviderOptions
-from controller.cli.options.recording import RecordingOptions
-from controller.cli.output.exit_codes import CommandError
+from controller.cli.handlers.local_actions import writer_of
 from controller.cli.output.printer import Printer
-from controller.spec.values import Action
+from controller.engine.actions.requests import ActionError, ActionRequest, Person
+from controller.engine.actions.table import ActionName
 from providers.base import PowerOperation
 from providers.middleware import Middleware
 from tests.cli.commands.running_fleet import PATH, RunningFleet, words
@@ -55,7 +52,9 @@ def test_restarting_vm_is_awaited(shell: Shell) -> None:
 def test_check_only(shell: Shell) -> None:
     """With --dry-run, nothing is changed."""
     shell.converged(replicas=3)
-    assert shell.run("redeploy", "web/web-000001", "--dry-run").out.endswith("would be accepted\n")
+    shown = shell.run("redeploy", "web/web-000001", "--dry-run").out
+    assert shown.startswith("redeploy web/web-000001: would be accepted\n")
+    assert "0 to add, 1 to change, 0 to destroy" in shown
     assert _state(shell, "web-000001") == "Running"
 
 
@@ -88,26 +87,24 @@ def test_floor_is_checked_on_retry(shell: Shell) -> None:
     """If another command stops a VM between the check and the write, the first one checks again and refuses."""
     fleet = RunningFleet.create(shell)
     (spec,) = read_specs([str(shell.folder / PATH)]).fleets
-    first = PowerRequest(
-        action=Action.STOP,
-        instance=("web", "web-000001"),
-        paths=(),
-        source=ProviderOptions("simulated"),
-        printer=Printer(),
-        recording=RecordingOptions("", None, shell.folder),
+    first = ActionRequest(
+        action=ActionName.STOP, person=Person("ana", "user"), instance="web-000001"
     )
+
+    async def stop(composition: Any, request: ActionRequest) -> None:
+        writer = writer_of(composition, None, Printer())
+        await writer.write(await writer.decide(spec, request))
+
     with fleet.opened() as direct:
 
         class Overtaken(Middleware):
             async def on_change(self, change: Any, call_next: Any) -> Any:
                 del change
-                second = replace(first, instance=("web", "web-000002"))
-                await carry_out(second, spec, FleetAccess(second, direct, None))
+                await stop(direct, replace(first, instance="web-000002"))
                 return await call_next()
 
-        access = FleetAccess(first, replace(direct, provider=Overtaken(direct.provider)), None)
-        with pytest.raises(CommandError, match="web-000001 was not changed: without it, 1 of 3"):
-            direct.run(carry_out(first, spec, access))
+        with pytest.raises(ActionError, match="web-000001 was not changed: without it, 1 of 3"):
+            direct.run(stop(replace(direct, provider=Overtaken(direct.provider)), first))
     assert fleet.work() == [("web-000002", "Stop", "InProgress")]
 
 

@@ -56,7 +56,7 @@ def test_pause_and_resume(shell: Shell) -> None:
     path = _rolling(shell)
     paused = shell.run("rollout", "pause", "web", "--reason", "errors", "--audit", "a.log")
     assert paused.out == "Paused: no other VM of web is replaced until you resume\n"
-    assert "rollout pause: errors" in (shell.folder / "a.log").read_text(encoding="utf-8")
+    assert "pauses the rollout: errors" in (shell.folder / "a.log").read_text(encoding="utf-8")
     _edit(shell, path, "sizeGiB: 64", "sizeGiB: 128")
     stopped = shell.run("reconcile", path, "--until-converged")
     assert "(2 passes, 1s)" in stopped.out

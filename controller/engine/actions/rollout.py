@@ -1,19 +1,14 @@
-"""The commands ``rollout pause``, ``resume``, ``undo``, ``restart`` and ``promote``."""
+"""The actions ``rollout pause``, ``resume``, ``undo``, ``restart`` and ``promote``."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.cli.handlers import instance_checks
-from controller.cli.handlers.fleet_context import context_of
-from controller.cli.handlers.load_specs import select_one
-from controller.cli.handlers.rollout_status import daemon_with_other_template, differs_from_record
-from controller.cli.handlers.scale_set_tags import CommandOptions, TagChange, open_access
-from controller.cli.output.exit_codes import CommandError, Exit
+from controller.core.model import manager
 from controller.core.model.phrases import some
 from controller.core.model.suggestions import suggest
-from controller.core.model.tags import ROLLOUT, WAVE
+from controller.core.model.tags import MANAGER, ROLLOUT, WAVE
 from controller.core.protection import adopted_commands
 from controller.core.rollout import advance, control
 from controller.core.rollout.control import Command
@@ -25,6 +20,9 @@ from controller.core.rollout.progress import (
     read_progress,
 )
 from controller.core.rollout.wave_turn import promoted
+from controller.engine.actions import instance_checks
+from controller.engine.actions.changes import Change, Situation
+from controller.engine.actions.requests import ActionError, ActionRequest
 from controller.spec.values import ReplacePolicy
 
 if TYPE_CHECKING:
@@ -37,46 +35,44 @@ _DONE = {
     Command.UNDO: "Undone: the VMs of {} return to the earlier template",
     Command.PROMOTE: "Promoted: the rollout of {} skips the rest of its present step",
 }
+_VERBS = {
+    Command.PAUSE: "pauses",
+    Command.RESUME: "resumes",
+    Command.RESTART: "restarts",
+    Command.UNDO: "undoes",
+    Command.PROMOTE: "promotes",
+}
 _UNDONE = "This lasts until the template is edited. To make the fleet match its spec again, revert the edit."
-_NOT_STORED = "use the state directory (--state-dir) or lease container (EVENKEEL_LEASE) of the daemon, or revert the edit of the spec"
+_NOT_STORED = "use --server, or the state directory (--state-dir) or lease container (EVENKEEL_LEASE) of the daemon, or revert the edit of the spec"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RolloutRequest(CommandOptions):
-    """The options of ``rollout``. ``pool`` None: all pools to which the action applies."""
-
-    fleet: str
-    action: Command
-    pool: str | None = None
-
-
-def change_rollout(request: RolloutRequest) -> int:
-    """Run the command, print the result, and return the exit code. Raises ``CommandError``."""
-    action, fleet = request.action, select_one(request.load_specs(request.fleet), request.fleet)
+def decide(request: ActionRequest, situation: Situation) -> Change:
+    """Return the progress of the rollouts after an action. Raises ``ActionError``."""
+    context, action, pool = situation.context, Command(request.action.words[1]), request.pool
+    fleet = context.fleet
     if not fleet.update.rolling:
-        raise CommandError(
+        raise ActionError(
             f"fleet {fleet.title} has no rollouts",
             hint="remove update.type: OnDelete from its spec"
             if fleet.update.is_given
             else "add spec.update to its spec, such as: update: {}",
         )
-    why = request.recording.sentence(
-        f"rollout {action.value}" + (f" of pool {request.pool}" if request.pool else "")
+    tags = _new_values(context, action, pool)
+    headline, *notes = _outcome(context, action, pool)
+    if situation.is_dry_run:
+        headline = f"rollout {action.value} {fleet.title}: would be accepted"
+    return Change(
+        what=f"{_VERBS[action]} the rollout" + (f" of pool {pool}" if pool else ""),
+        headline=headline,
+        tags=tags,
+        notes=tuple(notes),
+        document={
+            "fleet": fleet.title,
+            "action": action.value,
+            "pool": pool,
+            "dryRun": situation.is_dry_run,
+        },
     )
-    change = TagChange(lambda context: _new_values(context, action, request.pool), why)
-    with open_access(request, "rollout") as access:
-        report = access.composition.run(access.change_tags(fleet, change))
-    headline, *notes = _outcome(context_of(fleet, report), action, request.pool)
-    if request.dry_run:
-        headline, notes = f"rollout {action.value} {fleet.title}: would be accepted", []
-    document = {
-        "fleet": fleet.title,
-        "action": action.value,
-        "pool": request.pool,
-        "dryRun": request.dry_run,
-    }
-    instance_checks.print_outcome(request.printer, headline, notes, document)
-    return Exit.DONE
 
 
 def _new_values(context: PlanningContext, action: Command, pool: str | None) -> dict[str, str]:
@@ -87,10 +83,10 @@ def _new_values(context: PlanningContext, action: Command, pool: str | None) -> 
 
 
 def _new_value(context: PlanningContext, action: Command, pool: str | None) -> str:
-    """Return the value of ``evenkeel-rollout`` after a command. Raises ``CommandError`` if it is not possible."""
+    """Return the value of ``evenkeel-rollout`` after a command. Raises ``ActionError`` if it is not possible."""
     title = context.fleet.title
     if context.fleet.absent:
-        raise CommandError(f"fleet {title} has no rollouts, because its spec has state: Absent")
+        raise ActionError(f"fleet {title} has no rollouts, because its spec has state: Absent")
     if error := _other_template(context):
         # The template of this spec must not become the target of the rollout. A pause cannot wait for that.
         if action is not Command.PAUSE or pool:
@@ -100,11 +96,11 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
             replace(one, pause=one.pause or Pause.ASKED, serving_since=None) for one in stored
         )
     if context.observed.versions_error and action in {Command.UNDO, Command.RESTART}:
-        raise CommandError(
+        raise ActionError(
             f"the earlier templates of {title} cannot be read: {context.observed.versions_error}"
         )
     if why := control.refusal(context, action, pool):
-        raise CommandError(
+        raise ActionError(
             f"rollout {action.value} {title} is not possible: {why}",
             hint=_NOT_STORED * ("not stored" in why),
         )
@@ -112,23 +108,23 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
         progress = advance.advance(context)
         chosen = (progress[name] for name in control.pools_for(context, action, pool))
         if any(one.state is not State.ROLLED_BACK or one.good == one.target for one in chosen):
-            raise CommandError(
+            raise ActionError(
                 f"rollout restart {title} is not possible: it replaces VMs, and update.replace is Never",
                 hint="remove update.replace from the spec, or name the VMs in the command `replace`",
             )
     return control.after_command(context, action, pool)
 
 
-def _other_template(context: PlanningContext) -> CommandError | None:
+def _other_template(context: PlanningContext) -> ActionError | None:
     """Return the error for a spec that is not the one with which the fleet is reconciled; None if it is."""
     title = context.fleet.title
     if host := daemon_with_other_template(context):
-        return CommandError(
+        return ActionError(
             f"the daemon on {host} uses another template for {title} than this spec has",
             hint="use the same specs as the daemon, or wait until it has read them",
         )
     if differs_from_record(context):
-        return CommandError(
+        return ActionError(
             f"{title} was last reconciled with another template than this spec has",
             hint=f"use the specs that were last applied; to apply this edit, run {suggest('reconcile')} first",
         )
@@ -165,3 +161,28 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
     if is_paused and action is not Command.RESUME:
         lines.append("This also ends the pause.")
     return [*lines, instance_checks.next_pass(before)]
+
+
+def differs_from_record(context: PlanningContext) -> bool:
+    """Whether the fleet was last reconciled with other templates or pools than this spec has."""
+    own = parse_progress(advance.tag_value(context, advance.advance(context).values()))
+    return any(
+        key not in own or own[key].target != one.target
+        for key, one in read_progress(context.observed).items()
+    )
+
+
+def daemon_with_other_template(context: PlanningContext) -> str:
+    """Return the host of a daemon whose spec has other templates or pools than this one; empty if there is none."""
+    scale_set = context.observed.scale_set
+    record = manager.parse(scale_set.tags.get(MANAGER)) if scale_set else None
+    if (
+        record is None
+        or record.is_command
+        or not record.is_valid(context.now)
+        or record.spec == manager.spec_of(context.fleet)
+    ):
+        return ""
+    stored = {key: one.target for key, one in read_progress(context.observed).items()}
+    own = {one.key: one.target for one in advance.advance(context).values()}
+    return record.host if stored and stored != own else ""

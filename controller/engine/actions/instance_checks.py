@@ -1,28 +1,30 @@
-"""Checks and sentences that the commands for single VMs share."""
+"""Checks and sentences that the actions for single VMs share."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.cli.output.exit_codes import CommandError
 from controller.core.disruption import disruption_records, remaining_budget
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.suggestions import suggest
 from controller.core.model.tags import LEAVING
+from controller.core.placement.network_preflight import backend_pools_in
+from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.rollout import advance
+from controller.engine.actions.requests import ActionError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from controller.cli.output.printer import Printer
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.spec.values import Action
-    from providers.base import Document
 
 WHO_ACTS = f"The daemon starts within a minute. Without a daemon, run {suggest('reconcile --until-converged')}."
+
+DELETE_DISKS = "to delete these disks and their data, add --delete-data-disks"
 
 _SPARE = 48
 """Characters of ``evenkeel-leaving`` that requests leave free.
@@ -39,31 +41,31 @@ def find_member(
     may_be_warm: bool = False,
     may_be_quarantined: bool = False,
 ) -> Member:
-    """Return a managed VM by its name. Raises ``CommandError``; with ``must_stay`` also if it is being deleted."""
+    """Return a managed VM by its name. Raises ``ActionError``; with ``must_stay`` also if it is being deleted."""
     title = context.fleet.title
     found = next(
         (one for one in context.observed.members if one.name.lower() == name.lower()), None
     )
     if found is None:
-        raise CommandError(f"fleet {title} has no instance {name}")
+        raise ActionError(f"fleet {title} has no instance {name}")
     if not found.owned:
-        raise CommandError(
+        raise ActionError(
             f"{name} is in the scale set of fleet {title}, but is not managed by it",
             hint=f"to manage it, add it to spec.adopt of {title}",
         )
     if found in context.observed.warm and not may_be_warm:
         count = sum(pool.count - pool.spare_in_force for pool in context.fleet.pools) + 1
-        raise CommandError(
+        raise ActionError(
             f"{found.name} is in the warm pool of fleet {title}, so only a scale-out starts it",
             hint=f"to add a VM: {suggest('scale --for 1h', title, more=['--min', str(count)])}",
         )
     if found in context.observed.quarantined and not (may_be_warm or may_be_quarantined):
-        raise CommandError(
+        raise ActionError(
             f"{found.name} is in quarantine",
             hint=f"to put it back into service: {suggest('quarantine --cancel', title, found.name)}",
         )
     if must_stay and classify(found.instance, context.now) is Phase.DELETING:
-        raise CommandError(f"{found.name} is being deleted")
+        raise ActionError(f"{found.name} is being deleted")
     return found
 
 
@@ -85,9 +87,9 @@ def has_room(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> bo
 
 
 def records_value(context: PlanningContext, wanted: Sequence[DisruptionRecord]) -> dict[str, str]:
-    """Return the tag ``evenkeel-leaving`` with these disruption records. Raises ``CommandError`` if it has no room for them."""
+    """Return the tag ``evenkeel-leaving`` with these disruption records. Raises ``ActionError`` if it has no room for them."""
     if not has_room(context, wanted):
-        raise CommandError(
+        raise ActionError(
             f"too many instances of {context.fleet.title} have requests: the tag {LEAVING} is full",
             hint="wait until some are carried out, or withdraw some with --cancel",
         )
@@ -123,15 +125,21 @@ def overridden(context: PlanningContext, member: Member, action: Action) -> Iter
 def next_pass(context: PlanningContext) -> str:
     """Say when a recorded request is carried out."""
     if advance.is_stopped(context):
-        return f"Nothing happens while the spec of {context.fleet.title} suspends or removes the fleet."
+        return f"Nothing happens while {context.fleet.title} is paused or its spec removes it."
     return WHO_ACTS
 
 
-def print_outcome(
-    printer: Printer, headline: str, notes: Sequence[str], document: Document
-) -> None:
-    """Print what a command has done, as text or as a document."""
-    if printer.output == "text":
-        printer.data("\n".join(printer.out.wrap(line) for line in (headline, *notes)))
-    else:
-        printer.document({**document, "notes": list(notes)})
+def data_disks_at_risk(member: Member) -> str | None:
+    """Say which data disks would be deleted with a VM; None if certainly none."""
+    disks = data_disks_deleted_with(member.instance)
+    if disks is None:
+        return "its disks are unknown"
+    return f"its data disks would be deleted with it: {', '.join(disks)}" if disks else None
+
+
+def traffic_warning(context: PlanningContext, member: Member) -> Iterator[str]:
+    """Warn if a drain cannot stop the traffic of a VM."""
+    pool, drain = context.pools.get(member.name), context.fleet.drain
+    template = member.template or (pool.template if pool else None)
+    if not (template and any(backend_pools_in(template))) and not (drain and drain.hooks):
+        yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."

@@ -1,0 +1,104 @@
+"""Pauses, resumptions and approvals that a person has given through a daemon that cannot write the spec.
+
+They are tags of the scale set, so that every process that observes the fleet follows them: ``pause;t1b2c3;oana;rbad+night``.
+A pause lasts until it is resumed. What allows changes has the digest of the spec, and ends with the next edit.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from controller.core.model import tag_values
+from controller.core.model.tags import APPROVAL, PAUSE, VALUE_LIMIT
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from datetime import datetime
+
+    from controller.spec.values import Fleet
+    from providers.base import ScaleSet
+
+PAUSED, RESUMED = "pause", "resume"
+_MAX_OWNER = 100
+_DIGEST_LENGTH = 12
+
+
+@dataclass(frozen=True, slots=True)
+class Intervention:
+    """``what`` is ``PAUSED``, ``RESUMED`` or the token of an approval. ``spec`` identifies the spec that it is for; empty: any."""
+
+    what: str
+    owner: str
+    reason: str = ""
+    at: datetime | None = None
+    spec: str = ""
+
+    @property
+    def text(self) -> str:
+        """The value of its tag. A long reason is shortened."""
+        fields = {
+            "s": self.spec,
+            "t": tag_values.format_time(self.at) if self.at else "",
+            "o": tag_values.escape(self.owner, _MAX_OWNER),
+        }
+        start = self.what + "".join(f";{key}{text}" for key, text in fields.items() if text)
+        reason = tag_values.escape(self.reason, VALUE_LIMIT - len(start) - 2)
+        return f"{start};r{reason}" if reason else start
+
+
+def spec_of(fleet: Fleet) -> str:
+    """Identify a spec in an intervention."""
+    return fleet.spec_digest[:_DIGEST_LENGTH]
+
+
+def pause_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
+    """Return the pause or the resumption in force. A tag that cannot be read is a pause."""
+    found = _parse(scale_set.tags.get(PAUSE)) if scale_set else None
+    if found is not None and found.what == RESUMED:
+        return found if found.spec == spec_of(fleet) else None
+    return found and replace(found, what=PAUSED)
+
+
+def approval_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
+    """Return the approval that was given for this spec."""
+    found = _parse(scale_set.tags.get(APPROVAL)) if scale_set else None
+    return found if found and found.spec == spec_of(fleet) else None
+
+
+def with_interventions(fleet: Fleet, scale_set: ScaleSet | None) -> Fleet:
+    """Return the fleet as if its spec had the pause and the approval of its scale set."""
+    if scale_set is None or not (PAUSE in scale_set.tags or APPROVAL in scale_set.tags):
+        return fleet
+    if pause := pause_of(fleet, scale_set):
+        is_paused = pause.what == PAUSED
+        fleet = replace(
+            fleet, suspended=is_paused, paused_by=pause.owner, pause_reason=pause.reason
+        )
+    tokens = (fleet.approval or "").split()
+    if (approval := approval_of(fleet, scale_set)) and approval.what not in tokens:
+        fleet = replace(fleet, approval=" ".join((*tokens, approval.what)))
+    return fleet
+
+
+def without_ended(fleet: Fleet, tags: Mapping[str, str]) -> Mapping[str, str]:
+    """Remove what was given for another spec, so that it does not apply again when an edit is reverted."""
+    found = ((name, _parse(tags.get(name))) for name in (PAUSE, APPROVAL))
+    ended = {name for name, one in found if one and one.spec not in {"", spec_of(fleet)}}
+    return {name: text for name, text in tags.items() if name not in ended} if ended else tags
+
+
+def _parse(value: str | None) -> Intervention | None:
+    if value is None:
+        return None
+    what, *parts = value.split(";")
+    fields = {part[:1]: part[1:] for part in parts}
+    time = fields.get("t", "")
+    return Intervention(
+        what,
+        tag_values.unescape(fields.get("o", "")) or "unknown",
+        tag_values.unescape(fields.get("r", "")),
+        tag_values.parse_time(time) if re.fullmatch(tag_values.TIME, time) else None,
+        fields.get("s", ""),
+    )
