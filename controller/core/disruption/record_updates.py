@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import actions, drain, marking, operations, times
 from controller.core.disruption.candidate import Candidate, Effect, present_records
+from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import (
     DisruptionRecord,
     format_records,
@@ -15,8 +16,10 @@ from controller.core.disruption.disruption_records import (
 )
 from controller.core.disruption.outcome import Outcomes
 from controller.core.model import tag_values, tags
+from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
 
@@ -27,6 +30,8 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
+
+_NOT_APPROVED = Blocked(Prevented.APPROVAL, "a scale-in that is not approved would delete it")
 
 
 def update_records(context: PlanningContext, draft: PlanDraft) -> None:
@@ -39,6 +44,7 @@ def update_records(context: PlanningContext, draft: PlanDraft) -> None:
         _report_unreadable_locks(draft)
         return
     _end_others(outcomes)
+    _return_unapproved(outcomes)
     actions.undo_refused_updates(outcomes)
     _excuse_surplus(draft)
     _write_tags(outcomes, newly_marked)
@@ -218,6 +224,31 @@ def _end_others(outcomes: Outcomes) -> None:
             record and member.name not in outcomes.disruption_records and member.name not in deleted
         ):
             _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
+
+
+def _return_unapproved(outcomes: Outcomes) -> None:
+    """Give traffic back to VMs that other work has drained and a scale-in has chosen, while that waits for an approval."""
+    context = outcomes.context
+    if not (context.disruption_records and is_scale_in_unapproved(context)):
+        return
+    for member in outcomes.draft.deleted:
+        record = present_records(context).get(member.name)
+        is_held = outcomes.draft.admitted[member.name].reason is Reason.SCALE_IN
+        if not (record and is_held and _can_serve_again(context, member, record)):
+            continue
+        request = find_candidates(context).get(member.name)
+        if request and record.reason is Reason.ASKED and record.acted_at is None:
+            outcomes.restore(request, record, Stage.PENDING, _NOT_APPROVED)
+        else:
+            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
+
+
+def _can_serve_again(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether a VM is drained neither by a person nor for the scale-in itself, and has survived any request."""
+    is_on_purpose = record.is_by_person or record.stays_drained or record.reason is Reason.SCALE_IN
+    is_busy = record.is_in_progress(member.instance, context.now)
+    is_broken = record.acted_at is not None and context.health[member.name] is not Answer.YES
+    return record.has_no_traffic and not (is_on_purpose or is_busy or is_broken)
 
 
 def _of_other_vms(context: PlanningContext) -> dict[str, DisruptionRecord | None]:
