@@ -131,9 +131,17 @@ def unless_broken(context: PlanningContext, candidate: Candidate) -> Candidate:
 
 
 def unless_voter_missing(context: PlanningContext, candidate: Candidate) -> Candidate:
-    """Keep a voter in service while another one has been missing for long. It then takes no place from a rollout or a repair."""
-    missing = _missing_voter(context)
-    if missing is None or context.health[candidate.member.name] is Answer.NO:
+    """Keep a voter in service if the group is too small, or another one has been missing for long.
+
+    It then takes no place from a rollout or a repair.
+    """
+    fleet, missing = context.fleet, _missing_voter(context)
+    if context.health[candidate.member.name] is Answer.NO:
+        return candidate
+    if fleet.quorum and fleet.count == 2 and not restarts_with_substitute(fleet):
+        words = "one of two voters is no majority, so neither is taken out of service; add a third"
+        return candidate.hindered(Blocked(Prevented.QUORUM, words), Effect.HALTS, needs_person=True)
+    if missing is None:
         return candidate
     words = f"{missing.name} does not serve, so no other voter is taken out of service"
     needs_person = context.fleet.repair is None or disruption_blockers.is_off_on_purpose(

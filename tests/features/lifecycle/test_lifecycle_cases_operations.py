@@ -365,3 +365,29 @@ for slower in (
 ):
     slower.__test__ = THOROUGH
 del slower  # or pytest would collect it a second time
+
+
+@pytest.mark.parametrize("is_asked", [False, True], ids=["operation", "request"])
+def test_unapproved_scale_in_leaves_no_vm_drained(*, is_asked: bool) -> None:
+    """A VM that was drained for a restart gets its traffic back, although a scale-in that waits for approval has chosen it."""
+    web = RunningFleet(replicas=16, update=quick(), drain={"timeoutMinutes": 5})
+    web.missing = 1
+    if is_asked:
+        web.ask(vm(1), action=Action.RESTART)
+    else:
+        web.edit(operations=[{**RESTART, "members": [vm(1)]}])
+    web.until(lambda: vm(1) not in web.serving)
+    web.edit(replicas=1)
+    web.run(20)
+    assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
+    assert web.serving == set(web.vms)
+
+
+def test_two_voters_get_a_rollout_but_no_restart() -> None:
+    """An operation that a group of two can never afford is reported as such, and does not keep a rollout from its place."""
+    web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"}, update=quick())
+    web.edit(operations=[PATCHES])
+    web.run(20)
+    assert (web.stalled, "add a third" in web.said) == ("Quorum", True)
+    web.edit(image=NEW)
+    web.until(lambda: web.images == {NEW: 2})
