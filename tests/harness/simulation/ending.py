@@ -225,11 +225,17 @@ class Ending:
         return record.writes_without_renewals - record.sometimes["sent sweep"]
 
     def _may_begin_work(self, ref: ScaleSetRef) -> bool:
-        """Whether rebalancing waits for a refused size or a repeated creation, or a VM for the end of its quarantine."""
+        """Whether rebalancing waits for a refused size or a repeated creation, or a VM for the end of its quarantine.
+
+        A maintenance that Azure still offers after one attempt is tried again a day later.
+        """
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
         is_quarantined = any("@" in role for role in now.roles.values())
-        return is_quarantined or bool(waits and fleet and fleet.rebalance)
+        tried = [name for name, record in now.disruption_records.items() if record.acted_at]
+        shown = self._world.region.observe(ref, tried).instances if tried else ()
+        is_offered = any(vm.maintenance_until for vm in shown)
+        return is_quarantined or is_offered or bool(waits and fleet and fleet.rebalance)
 
 
 def _begun(reports: tuple[PassReport, ...]) -> list[object]:

@@ -96,8 +96,8 @@ class People:
             obstacle = obstacles[ref.name]
             world.events.undo_commands(ref)
             self._repair_vms(ref)
-            if again and obstacle == "DrainStuck":
-                self._give_up_jobs(ref)
+            if again:
+                self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
                 world.events.correct_template(ref)
@@ -154,10 +154,13 @@ class People:
             elif vm.health is not Health.HEALTHY:
                 region.store(replace(vm, health=Health.HEALTHY))
 
-    def _give_up_jobs(self, ref: ScaleSetRef) -> None:
-        """Deallocate closed workers whose template never works. The metric will not show them idle."""
+    def _give_up_vms(self, ref: ScaleSetRef, obstacle: str) -> None:
+        """Deallocate and replace VMs with a bad template that may have a job, or a vote in a group without a majority."""
         world, now = self._world, self._world.checker.moment(ref)
-        for name in sorted(now.drained - now.healthy) if world.options.traits.workers else ():
+        traits, broken = world.options.traits, now.members.keys() - now.healthy
+        if not (traits.quorum and 2 * len(broken) >= len(now.members)):
+            broken &= now.drained if traits.workers and obstacle == "DrainStuck" else set()
+        for name in sorted(broken):
             if world.events.outcomes_of(version_of(now.vms[name])):
                 edit = ForeignEdit(0, name, operation=PowerOperation.DEALLOCATE)
                 world.actors.edit_vm(now.vms[name], edit)

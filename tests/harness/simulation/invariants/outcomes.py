@@ -263,6 +263,10 @@ def _is_capped(it: Situation) -> bool:
     return it.fleet.placement.max_per_domain is not None
 
 
+def _slot_lacks_successor(it: Situation) -> bool:
+    return bool(it.fleet.identity and it.outdated) and _has_no_quota(it)
+
+
 def _has_strangers(it: Situation) -> bool:
     return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
 
@@ -294,7 +298,8 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
     "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
     "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
-    **dict.fromkeys(("RolloutStuck", "NoProgress"), lambda it: it.had_failures),
+    "RolloutStuck": lambda it: it.had_failures or _slot_lacks_successor(it),
+    "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
     **dict.fromkeys(
         (
