@@ -26,6 +26,16 @@ WITHOUT_MONITOR = "sim-6"
 DIFFERING = ["sim-4", "sim-5", WITHOUT_MONITOR]
 
 
+def create_drifted_vms(shop: Shop) -> None:
+    """Create the scale set ``sim`` with six VMs: three images, and one missing extension."""
+    shop.scale_set("sim")
+    for number, (name, image) in enumerate(IMAGES.items()):
+        storage = vm_model(imageReference=image)["storageProfile"]
+        shop.vm(name, zone=number % 3 + 1, storageProfile=storage)
+        if name != WITHOUT_MONITOR:
+            shop.extension(name, "monitor", MONITOR)
+
+
 def running_vms(shop: Shop) -> dict[str, str]:
     """Return the image of each VM that runs, as Azure shows it."""
     found = {}
@@ -42,12 +52,7 @@ def test_three_images_become_one(shell: Shell) -> None:
     """After ``import`` and two more lines in the spec, the VMs that the plan names are replaced, and six run at all times."""
     with serving() as arm:
         shop = Shop(arm.emulator)
-        shop.scale_set("sim")
-        for number, (name, image) in enumerate(IMAGES.items()):
-            storage = vm_model(imageReference=image)["storageProfile"]
-            shop.vm(name, zone=number % 3 + 1, storageProfile=storage)
-            if name != WITHOUT_MONITOR:
-                shop.extension(name, "monitor", MONITOR)
+        create_drifted_vms(shop)
         assert len(set(running_vms(shop).values())) == 3
 
         def run(*words: str) -> Ran:

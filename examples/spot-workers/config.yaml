@@ -1,0 +1,2 @@
+metrics:
+  queue: {exec: [cat, queue.txt]}

@@ -1,0 +1,3 @@
+hooks:
+  worker: {command: ["true"]}
+  voter: {command: ["true"]}
