@@ -81,7 +81,7 @@ def test_roles_have_what_features_need() -> None:
         assert f"param {parameter.removesuffix('=true')}" in template("main.bicep")
         rows = [
             one
-            for one in (ROOT / "docs/guides/azure.md").read_text().splitlines()
+            for one in (ROOT / "docs/reference/permissions.md").read_text().splitlines()
             if f"| [`{role}`]" in one
         ]
         assert parameter in rows[0], role

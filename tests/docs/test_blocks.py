@@ -1,6 +1,6 @@
 """Every fenced block of every page is run, or checked by the program that reads such text.
 
-Marked blocks are run by ``test_transcripts.py`` and ``test_quickstart.py``.
+Marked blocks are run by ``test_transcripts.py``, ``test_guides.py`` and ``test_quickstart.py``.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from controller.spec.yaml.source import SourceFile
 from controller.spec.yaml.syntax import Composed, compose
 from tests.cli.command_line import _SPEC
 from tests.docs.commands import lines_of, mistakes
+from tests.docs.guides import SAVED, STEPS
 from tests.docs.pages import DOCS, PAGES, ROOT, Block, blocks, name_of
 from tests.docs.test_quickstart import PASTED
 from tests.docs.transcripts import PRINTS, RUNS, environment
@@ -34,7 +35,7 @@ CLIENTS = "docs/emulator/clients.md"
 """``tests/deploy/test_wheel.py`` runs its Python, and ``make clients`` its JavaScript and Terraform. The page says
 that the other two are untested."""
 CLIENT_LANGUAGES = ["python", "python", "javascript", "hcl", "go", "csharp"]
-RUN_ELSEWHERE = {RUNS, PRINTS, PASTED}
+RUN_ELSEWHERE = {RUNS, PRINTS, PASTED, SAVED, STEPS}
 SHELLS = ("sh", "bash", "console")
 READY = {"url", "caFile", "subscription", "tenant", "location"}
 DIAGRAMS = ("docs/development/architecture.md",)
@@ -97,7 +98,7 @@ def test_yaml_is_valid(block: Block, tmp_path: Path) -> None:
         "  suspend:\n    - {process: fly, owner: a, reason: b, until: '2026-12-01T18:00:00Z'}\n",
         "provder: azure\n",
         "repos:\n  - repo: r\n    hooks: [{id: evenkeel-nothing}]\n",
-        "jobs: {a: {steps: [{uses: evenkeel/evenkeel/deploy/github@main, with: {path: x}}]}}\n",
+        "jobs: {a: {steps: [{uses: OWNER/REPOSITORY/deploy/github@main, with: {path: x}}]}}\n",
     ],
 )
 def test_invalid_yaml_is_reported(text: str, tmp_path: Path) -> None:
@@ -142,7 +143,7 @@ def _wrong_steps(workflow: dict[str, Any]) -> list[str]:
     action = _first(compose((ROOT / "deploy" / "github" / "action.yml").read_text()))
     steps = [step for job in workflow["jobs"].values() for step in job["steps"]]
     ours = [
-        one for one in steps if one.get("uses", "").startswith("evenkeel/evenkeel/deploy/github@")
+        one for one in steps if "/deploy/github@" in one.get("uses", "")
     ]
     given = [name for one in ours for name in one.get("with", {})]
     return [f"no input {name}" for name in given if name not in action["inputs"]] or (

@@ -1,4 +1,4 @@
-"""The quickstart works if its blocks are pasted into a new shell, from top to bottom.
+"""The quickstart works if its blocks are pasted into a shell in a new clone, from top to bottom.
 
 Only the network is replaced: the clone comes from a local repository with the same files, and a hook provides an
 environment in which the packages are already installed.
@@ -23,7 +23,6 @@ from tests.harness.preloaded_program import program_directory
 PAGE = DOCS / "getting-started/quickstart.md"
 PASTED = "pasted"
 SECONDS = 240
-ADDRESS = "https://github.com/evenkeel/evenkeel"
 _NEEDED = ("controller", "providers", "specs", "Makefile", "pyproject.toml", "requirements.lock")
 _PROGRAM = """\
 #!/bin/sh
@@ -73,7 +72,7 @@ def make_origin(place: Path) -> Path:
 
 
 def environment_in(place: Path) -> dict[str, str]:
-    """Return the environment of a new user: an own home directory, and git settings that replace the network."""
+    """Return the environment of a new user: an own home directory, and a repository to clone."""
     home, template = place / "home", place / "template"
     home.mkdir()
     (template / "hooks").mkdir(parents=True)
@@ -91,15 +90,13 @@ def environment_in(place: Path) -> dict[str, str]:
         "PATH": os.environ["PATH"],
         "LANG": "C.UTF-8",
         "GIT_TEMPLATE_DIR": str(template),
-        "GIT_CONFIG_COUNT": "1",
-        "GIT_CONFIG_KEY_0": f"url.{make_origin(place).as_uri()}.insteadOf",
-        "GIT_CONFIG_VALUE_0": ADDRESS,
+        "ORIGIN": make_origin(place).as_uri(),
     }
 
 
 def script() -> str:
     """Return all blocks as a script that prints a line before each block, and one for each failed command."""
-    parts = ["trap 'echo \"::failed:: $BASH_COMMAND\"' ERR"]
+    parts = ["trap 'echo \"::failed:: $BASH_COMMAND\"' ERR", 'git clone "$ORIGIN" clone && cd clone']
     for number, block in enumerate(pasted()):
         parts += [f"echo '::block:: {number}'", block.text]
     with socket.socket() as free:

@@ -40,7 +40,7 @@ def test_install_page_is_true(shell: Shell) -> None:
         if block.language == "console"
         for one in exchanges(block)
     ]
-    assert len(shown) == 4
+    assert len(shown) == 3
     for exchange in shown:
         ran = shell.run(*shlex.split(exchange.command)[1:])
         assert ran.code == 0, ran

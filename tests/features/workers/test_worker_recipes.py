@@ -25,7 +25,8 @@ WORKERS = script("workers/workers.py")
 CONFIGS = [
     to_python(compose(one.text).documents[0].root)
     for one in blocks(DOCS / "guides/worker-recipes.md")
-][1:]
+    if one.text.startswith("hooks:")
+]
 
 
 @dataclass
