@@ -1,5 +1,5 @@
 // Creates the managed identity of Evenkeel with its roles. Optionally also creates a storage account for leases, and an identity for
-// pull requests that can only read. docs/guides/azure.md describes the roles.
+// pull requests that can only read. docs/reference/permissions.md describes the roles.
 //
 //   az deployment sub create --location westeurope --template-file deploy/azure/main.bicep \
 //     --parameters identityResourceGroup=evenkeel-rg resourceGroups='["web-rg"]' networkResourceGroups='["network-rg"]'

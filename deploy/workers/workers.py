@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The hook and the metric for VMs that are Azure Pipelines agents, GitHub runners or Nomad clients.
 
-Each VM must register under its VM name. Needs only the standard library. See docs/guides/worker-recipes.md.
+Each VM must register under its VM name. Needs only the standard library. See docs/guides/recipes.md.
 """
 
 from __future__ import annotations

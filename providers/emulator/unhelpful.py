@@ -1,6 +1,6 @@
 """The least helpful answers that Azure's documents and its users' reports allow, where no recording shows the real one.
 
-docs/guides/azure.md lists these open questions. A refusal comes before the usual handler, so it changes nothing.
+docs/reference/azure.md lists these open questions. A refusal comes before the usual handler, so it changes nothing.
 """
 
 from __future__ import annotations

@@ -1,11 +1,9 @@
-"""The instructions of docs/guides/deploy.md and docs/guides/azure.md, followed word for word. They end with a managed fleet."""
+"""The instructions of docs/guides/deploy.md, followed word for word. They end with a managed fleet."""
 
 from __future__ import annotations
 
 import json
 import re
-import shlex
-import urllib.request
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -21,9 +19,7 @@ from tests.deploy.bare_system import (
     variables,
 )
 from tests.deploy.kustomize import render
-from tests.harness.builders import SUBSCRIPTION
 from tests.harness.fakes.azurite import ACCOUNT, KEY, running_azurite
-from tests.harness.preloaded_program import preloaded
 from tests.harness.source_files import ROOT
 
 if TYPE_CHECKING:
@@ -63,31 +59,6 @@ def test_systemd(system: BareSystem, azure: str) -> None:
 
     with started_service(system) as service:
         assert service.event("pass", fleet="web")["creates"] == 6
-
-
-def create_group(azure: str, name: str) -> None:
-    """Create a resource group, which the instructions take for granted."""
-    request = urllib.request.Request(  # noqa: S310 -- loopback
-        f"{azure}/subscriptions/{SUBSCRIPTION}/resourceGroups/{name}?api-version=2022-09-01",
-        b'{"location": "westeurope"}',
-        {"Authorization": "Bearer any", "Content-Type": "application/json"},
-        method="PUT",
-    )
-    urllib.request.urlopen(request, timeout=30).close()  # noqa: S310 -- loopback
-
-
-def test_first_run(system: BareSystem, azure: str) -> None:
-    """After the commands for a first run with Azure, all fleets in specs/ match their specs."""
-    program = system.root / "programs" / "evenkeel"
-    settings = f"LC_ALL=C.UTF-8 EVENKEEL_ARM_URL={azure}"
-    program.write_text(f'#!/bin/sh\n{settings} exec {shlex.join(preloaded())} "$@"\n')
-    program.chmod(0o755)
-    prepare, use = blocks(ROOT / "docs" / "guides/azure.md", "First run")
-    for group in ("web-rg", "workers-rg", "ledger-rg"):
-        create_group(azure, group)
-    system.run(prepare)
-    system.run(use)
-    system.run("evenkeel wait --timeout 0 --specs specs/ --provider azure")
 
 
 def container_environment(

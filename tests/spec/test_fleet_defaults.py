@@ -171,7 +171,7 @@ def test_daemon_follows_the_defaults(specs: Path) -> None:
 
 def test_page_lists_what_is_not_shared() -> None:
     """The page names each field of ``spec`` that cannot be shared."""
-    page = (DOCS / "getting-started/defaults.md").read_text()
+    page = (DOCS / "getting-started/specs.md").read_text()
     names = [format_path(one[1:]) for one in NOT_SHARED if one[0] == "spec"]
     assert [one for one in names if f"`{one}`" not in page] == []
 

@@ -71,7 +71,7 @@ def report_lines(report: Report, screen: Screen) -> Iterator[str]:
     for stage in Stage:
         words = f"{stage}: {report.findings[stage].detail}"
         yield screen.wrap(words, indent, first=f"  {report.word(stage):9}")
-    yield "Open questions (Evenkeel works with either answer: docs/guides/azure.md)"
+    yield "Open questions (Evenkeel works with either answer: docs/reference/azure.md)"
     for number, question in enumerate(Question, 1):
         words = f"{number}. {question} ({report.findings[question].detail})"
         yield screen.wrap(words, indent, first=f"  {report.word(question):9}")

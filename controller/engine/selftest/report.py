@@ -25,7 +25,7 @@ class Stage(StrEnum):
 
 
 class Question(StrEnum):
-    """The open questions, in the order of docs/guides/azure.md. Yes is the helpful answer."""
+    """The open questions, in the order of docs/reference/azure.md. Yes is the helpful answer."""
 
     LIST = "Does the list of VMs show health and extension states?"
     PROTECTION = "Can instance protection be read in a scale set without a profile?"

@@ -1,4 +1,4 @@
-"""The examples of docs/getting-started/defaults.md, and specs that use them."""
+"""The examples of docs/getting-started/specs.md, and specs that use them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 def example(word: str) -> Any:
     """The fields of the example that has this word."""
     text = next(
-        one.text for one in blocks(DOCS / "getting-started/defaults.md") if word in one.text
+        one.text for one in blocks(DOCS / "getting-started/specs.md") if word in one.text
     )
     return to_python(compose(text).documents[0].root)
 

@@ -1,4 +1,4 @@
-"""The recipes of docs/guides/worker-recipes.md, each against a stand-in of its service on loopback."""
+"""The recipes of docs/guides/recipes.md, each against a stand-in of its service on loopback."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 WORKERS = script("workers/workers.py")
 CONFIGS = [
     to_python(compose(one.text).documents[0].root)
-    for one in blocks(DOCS / "guides/worker-recipes.md")
+    for one in blocks(DOCS / "guides/recipes.md")
     if one.text.startswith("hooks:")
 ]
 
