@@ -46,13 +46,13 @@ def _steps(page: Path) -> Iterator[Exchange]:
             yield Exchange(f'mkdir -p "$(dirname {path})" && printf %s {text} > {path}', ())
 
 
-def follow(page: Path, place: Path) -> None:
-    """Save the files of a page and run its commands. Each must print what the page shows."""
+def follow(page: Path, place: Path, prelude: str = "") -> None:
+    """Save the files of a page and run its commands, after those of ``prelude``. Each must print what the page shows."""
     steps = list(_steps(page))
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{free.getsockname()[1]}"
-    script = "".join(f"echo '{_NEXT}'\n{step.command}\n" for step in steps)
+    script = prelude + "".join(f"echo '{_NEXT}'\n{step.command}\n" for step in steps)
     shell = subprocess.Popen(  # noqa: S603 -- commands from our own page
         ["/bin/bash", "-c", script.replace("127.0.0.1:8080", address)],
         cwd=place,

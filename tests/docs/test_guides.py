@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING
 
 import pytest
 
 from providers.simulated.region_file import encode
+from tests.cli.commands.test_azure_commands import serving
 from tests.docs.guides import follow, saved_files
 from tests.docs.pages import DOCS, ROOT
 from tests.importing.existing_sets import Shop
@@ -37,9 +39,14 @@ def test_guide_works(guide: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_take_over_works(tmp_path: Path) -> None:
-    """In a region with six VMs that another tool has created, the commands print what the guide shows."""
-    shop = Shop()
-    create_drifted_vms(shop)
-    (tmp_path / ".evenkeel").mkdir()
-    (tmp_path / ".evenkeel/region.json").write_text(encode(shop.emulator.region))
-    follow(GUIDES / "take-over.md", tmp_path)
+    """With six VMs that another tool has created, the commands print what the guide shows.
+
+    ``import`` reads the emulator. The others use a copy of its region, in which bake times take no real time.
+    """
+    with serving() as arm:
+        create_drifted_vms(Shop(arm.emulator))
+        (tmp_path / ".evenkeel").mkdir()
+        (tmp_path / ".evenkeel/region.json").write_text(encode(arm.emulator.region))
+        to_emulator = f'[ "$1" = import ] && set -- "$@" {shlex.join(arm.options())}'
+        prelude = f'evenkeel() {{ {to_emulator}; command evenkeel "$@"; }}\n'
+        follow(GUIDES / "take-over.md", tmp_path, prelude)

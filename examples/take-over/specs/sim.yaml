@@ -28,6 +28,7 @@ spec:
     extensions:
       - {name: monitor, publisher: Microsoft.Azure.Monitor, type: AzureMonitorLinuxAgent, typeHandlerVersion: "1.0"}
     bootDiagnostics: {enabled: false}
+    health: {protocol: tcp, port: 22}  # added: better a port of your application
   adopt: [sim-1, sim-2, sim-3, sim-4, sim-5, sim-6]
   update: {maxSurge: 2}              # added: replace VMs, two at a time
   adoptionPolicy: Replace            # added: adopted VMs, too
