@@ -142,9 +142,7 @@ def _first(composed: Composed) -> Any:
 def _wrong_steps(workflow: dict[str, Any]) -> list[str]:
     action = _first(compose((ROOT / "deploy" / "github" / "action.yml").read_text()))
     steps = [step for job in workflow["jobs"].values() for step in job["steps"]]
-    ours = [
-        one for one in steps if "/deploy/github@" in one.get("uses", "")
-    ]
+    ours = [one for one in steps if "/deploy/github@" in one.get("uses", "")]
     given = [name for one in ours for name in one.get("with", {})]
     return [f"no input {name}" for name in given if name not in action["inputs"]] or (
         [] if ours else ["the action is not used"]

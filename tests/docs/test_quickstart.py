@@ -96,7 +96,10 @@ def environment_in(place: Path) -> dict[str, str]:
 
 def script() -> str:
     """Return all blocks as a script that prints a line before each block, and one for each failed command."""
-    parts = ["trap 'echo \"::failed:: $BASH_COMMAND\"' ERR", 'git clone "$ORIGIN" clone && cd clone']
+    parts = [
+        "trap 'echo \"::failed:: $BASH_COMMAND\"' ERR",
+        'git clone "$ORIGIN" clone && cd clone',
+    ]
     for number, block in enumerate(pasted()):
         parts += [f"echo '::block:: {number}'", block.text]
     with socket.socket() as free:

@@ -27,5 +27,5 @@ spec:
       outbound: natGateway
     health: {protocol: http, port: 8080, path: /healthz}
   update: {backendHealth: Required}  # roll out edits, and ask the load balancer
-  drain: {timeoutMinutes: 2}         # time for open connections before a VM goes down
+  drain: {timeoutMinutes: 1}         # time for open connections before a VM goes down
   repair: {}                         # restart or replace VMs that fail their health check

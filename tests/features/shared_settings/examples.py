@@ -19,9 +19,7 @@ if TYPE_CHECKING:
 
 def example(word: str) -> Any:
     """The fields of the example that has this word."""
-    text = next(
-        one.text for one in blocks(DOCS / "getting-started/specs.md") if word in one.text
-    )
+    text = next(one.text for one in blocks(DOCS / "getting-started/specs.md") if word in one.text)
     return to_python(compose(text).documents[0].root)
 
 
