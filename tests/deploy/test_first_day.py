@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shlex
 import shutil
@@ -52,23 +51,21 @@ def _system(tmp_path: Path, arm: Arm) -> BareSystem:
     return system
 
 
-def commands(*headings: str) -> str:
-    return "".join(block for heading in headings for block in blocks(PAGE, heading))
+def test_first_day(system: BareSystem, arm: Arm) -> None:
+    """Every command succeeds, and the one VM of the first fleet is all that remains.
 
-
-def test_first_fleet(system: BareSystem, arm: Arm) -> None:
-    """``doctor`` passes before and after the first fleet, whose one VM then exists in the emulator."""
+    The self-test waits for half a minute, so only a thorough run includes it; ``test_selftest.py`` runs it in virtual time.
+    """
     (system.root / ".ssh").mkdir()
     (system.root / ".ssh/id_ed25519.pub").write_text(KEY)
-    known = f"HOME={system.root} SUBNET_ID={SUBNET} CLIENT_ID={SUBSCRIPTION}\n"
-    system.run(known + commands("Sign in", "A first fleet", "An identity for the daemon"))
+    [sign_in], [self_test] = blocks(PAGE, "Sign in"), blocks(PAGE, "Self-test")
+    commands = [
+        f"HOME={system.root} SUBNET_ID={SUBNET} CLIENT_ID={SUBSCRIPTION}",
+        sign_in,
+        *([f"{self_test.rstrip()} --yes"] if THOROUGH else []),
+        *blocks(PAGE, "A first fleet"),
+        *blocks(PAGE, "An identity for the daemon"),
+    ]
+    system.run("\n".join(commands))
     assert arm.members == ["web-000001"]
-
-
-@pytest.mark.skipif(not THOROUGH, reason="waits half a minute; test_selftest.py uses virtual time")
-def test_self_test(system: BareSystem, arm: Arm) -> None:
-    """Once it is confirmed, the self-test passes, leaves its report, and leaves no VM."""
-    system.run(commands("Sign in", "Self-test").rstrip() + " --yes")
-    [report] = system.source.glob("selftest-*/report.json")
-    assert json.loads(report.read_text())
-    assert arm.members == []
+    assert len(list(system.source.glob("selftest-*/report.json"))) == THOROUGH
