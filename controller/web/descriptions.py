@@ -90,7 +90,7 @@ def description_routes(
             return answer
         if state is None:
             return fleet_not_found(view, name)
-        error = f"fleet {name} has no instance {instance}, and none is planned"
+        error = f"fleet {name} has no VM {instance}, and none is planned"
         return json_response({"error": error}, status=404)
 
     return (

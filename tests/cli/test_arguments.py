@@ -298,8 +298,8 @@ def test_lost_options(shell: Shell, words: tuple[str, ...], message: str) -> Non
 def test_all_changes_have_a_dry_run() -> None:
     """Each command that records changes in the audit trail reads ``EVENKEEL_DRY_RUN``."""
     settings = settings_of(cli)
-    readers = {(name,) for name in ("evidence", "explain", "get", "describe")}
-    recording = {one.path for one in settings if one.name == "audit"} - readers
+    readers = {"audit", "evidence", "explain", "get", "describe"}
+    recording = {one.path for one in settings if one.name == "audit" and one.path[0] not in readers}
     assert recording == {one.path for one in settings if one.option.envvar == "EVENKEEL_DRY_RUN"}
 
 

@@ -237,6 +237,6 @@ def test_fleets_are_found_by_group(smaller: Shell, name: str) -> None:
     state = "--state=region.json"
     described = smaller.run("describe", name, state).out
     assert described == smaller.run("describe", "web", state).out
-    assert smaller.run("explain", name, state).out.startswith("web: 10 desired, 40 current.")
+    assert smaller.run("explain", name, state).out.startswith("web: 10 desired, 40 current")
     explained = smaller.run("explain", f"{name}/web-000001", state).out
     assert explained.startswith("web-000001: ")

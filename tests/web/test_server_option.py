@@ -244,7 +244,7 @@ def test_unknown_vm_is_an_error(shell: Shell, daemon: str) -> None:
     """``explain`` fails for a VM that neither exists nor is planned."""
     ran = shell.run("explain", "web/web-000099", "--server", daemon)
     assert (ran.code, ran.out) == (1, "")
-    assert "fleet web has no instance web-000099" in ran.err
+    assert "fleet web has no VM web-000099" in ran.err
 
 
 def test_wait_uses_daemon_conditions(shell: Shell, daemon: str) -> None:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 KINDS = ("fleets", "vms", "instances", "events")
 FORMS = FormType(("text", "wide", "name", "json", "yaml", "tsv"), columns=True)
 
-_HELP = """List fleets, instances or events.
+_HELP = """List fleets, VMs or events.
 
 NAME selects a fleet or, for vms, also a VM or FLEET/VM.
 READY counts the VMs that run, UPDATED those that
@@ -122,7 +122,7 @@ class KindType(click.Choice[str]):
     "--ports",
     is_flag=True,
     envvar="EVENKEEL_PORTS",
-    help="For instances, without --server and --watch: read their NAT ports. -o wide implies it.",
+    help="For VMs, without --server and --watch: read their NAT ports. -o wide implies it.",
 )
 @server_option
 @specs_option

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ExplainRequest:
-    """The options of ``explain``. ``subject`` is ``FLEET`` or ``FLEET/INSTANCE``; ``trail`` is None without one."""
+    """The options of ``explain``. ``subject`` is ``FLEET`` or ``FLEET/VM``; ``trail`` is None without one."""
 
     subject: str
     paths: tuple[str, ...]
@@ -152,8 +152,8 @@ def _not_found(fleet: str, name: str, trail: Path | None, gaps: Sequence[str]) -
     if trail is not None:
         history = f"the audit trail {trail} {_trail_problem(trail) or 'records no deletion of it'}"
     return CommandError(
-        "; ".join((f"fleet {fleet} has no instance {name}", history, *gaps)),
-        hint="list its instances:",
+        "; ".join((f"fleet {fleet} has no VM {name}", history, *gaps)),
+        hint="list its VMs:",
         command=suggested_command("get", "vms", fleet),
     )
 

@@ -32,5 +32,5 @@ def observe(paths: tuple[str, ...], source: ProviderOptions, printer: Printer) -
         rows = table("instances", items, gathered.now)
         printer.data("\n".join(print_columns(rows, width=printer.out.table_width)))
     else:
-        printer.message("no instances found")
+        printer.message("no VMs found")
     return gathered.code

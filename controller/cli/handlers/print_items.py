@@ -57,7 +57,7 @@ def print_items(kind: str, result: ViewResult, printing: PrintOptions, printer: 
     elif items:
         printer.data("\n".join(lines_of(kind, items, result.now, printing, printer)))
     elif not result.missing:
-        printer.message(f"no {kind} found")
+        printer.message(_none_found(kind))
 
 
 def print_document(document: Item, printing: PrintOptions, printer: Printer) -> None:
@@ -108,7 +108,7 @@ def print_pages(
         lines = print_columns(rows, width=printer.out.table_width, at_least=widths)
         printer.data("\n".join(lines if is_new and printing.headers else lines[1:]))
     if header is None and not any(page.missing for page in printed):
-        printer.message(f"no {kind} found")
+        printer.message(_none_found(kind))
     return printed
 
 
@@ -156,3 +156,7 @@ def _rank(found: Sequence[Json]) -> tuple[int, float, str]:
     if isinstance(value, int | float):
         return (0, float(value), "")
     return (1, 0.0, str(value))
+
+
+def _none_found(kind: str) -> str:
+    return f"no {'VMs' if kind == 'instances' else kind} found"

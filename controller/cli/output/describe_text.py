@@ -112,7 +112,7 @@ def sections_of(
         ("Plan", _plan(fleet_view, screen, printed)),
         *([("Work on VMs", work)] if work else []),
         *([("Cost", _cost(plan.cost, screen))] if plan.cost else []),
-        ("Instances", _instances(fleet_view, screen, all_instances)),
+        ("VMs", _instances(fleet_view, screen, all_instances)),
     )
 
 
@@ -319,7 +319,7 @@ def _events(fleet_view: FleetView, screen: Screen) -> list[str]:
     elsewhere = {EventReason.CREATED, *(one.reason for one in plan.blocked)}
     events = [one for one in observed_events(observed, plan) if one.reason not in elsewhere]
     events[:0] = fleet_view.deletions[-MAX_DELETIONS:]
-    printed = dict.fromkeys(map(failure_text, _instances_in(fleet_view)), "see Instances")
+    printed = dict.fromkeys(map(failure_text, _instances_in(fleet_view)), "see VMs")
     rows = [("LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE")]
     rows += [
         (

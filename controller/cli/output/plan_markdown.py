@@ -177,7 +177,7 @@ def _summary(plan: Plan) -> str:
 
 def _table(found: Sequence[Row], at_most: int | None) -> str:
     lines = [
-        "| | instance | place | size | priority | reason | why |",
+        "| | VM | place | size | priority | reason | why |",
         "|---|---|---|---|---|---|---|",
     ]
     for row in found[:at_most]:
@@ -189,7 +189,7 @@ def _table(found: Sequence[Row], at_most: int | None) -> str:
 
 
 def _work_table(found: Sequence[DisruptionRow], at_most: int | None) -> str:
-    lines = ["| instances | action | reason | stage | waits for |", "|---|---|---|---|---|"]
+    lines = ["| VMs | action | reason | stage | waits for |", "|---|---|---|---|---|"]
     for row in found[:at_most]:
         waits = f"{row.waits}: {row.detail}" if row.waits else ""
         cells = (row.subject, row.action, row.reason, row.stage, waits)

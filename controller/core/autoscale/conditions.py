@@ -49,7 +49,7 @@ def _active(decisions: Mapping[str, Decision]) -> Condition:
 
 def _limited(decisions: Mapping[str, Decision]) -> Condition:
     limited = [
-        of_pool(pool, f"{one.wanted} members are needed, but maxReplicas is {one.count}")
+        of_pool(pool, f"{one.wanted} VMs are needed, but maxReplicas is {one.count}")
         for pool, one in decisions.items()
         if one.is_limited
     ]

@@ -65,7 +65,7 @@ def need_of(metric: MetricTarget, series: Series, question: Question) -> Need:
         return Need(name, target, newest, missing=fault)
     if newest.serving == 0 and state.count:
         is_starting = not (members.stuck or members.meltdown)
-        return Need(name, target, newest, missing="no member serves", is_pending=is_starting)
+        return Need(name, target, newest, missing="no VM serves", is_pending=is_starting)
     if _is_outlier(series, max(1, state.count) * target):
         why = f"its value is {OUTLIER} times higher than before, and not confirmed yet"
         return Need(name, target, newest, missing=why, is_pending=True)

@@ -53,7 +53,7 @@ def change_reason(decision: Decision, previous: int) -> str:
 def override_text(override: Override) -> str:
     """Describe an override: ``12 members until 2026-11-21 14:00 UTC, set by ana: load test``."""
     least = "at least " if override.is_minimum else ""
-    members = f"{override.replicas} member{'' if override.replicas == 1 else 's'}"
+    members = f"{override.replicas} VM{'' if override.replicas == 1 else 's'}"
     owner = f", set by {override.owner}" if override.owner else ""
     reason = f": {override.reason}" if override.reason else ""
     return f"{least}{members} until {override.until:%Y-%m-%d %H:%M} UTC{owner}{reason}"

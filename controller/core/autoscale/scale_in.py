@@ -32,7 +32,7 @@ def obstacle(needs: Sequence[Need], members: Members) -> Wait | None:
     if members.frozen:
         return Wait("the fleet is frozen")
     if members.meltdown:
-        return Wait("too many members are unhealthy")
+        return Wait("too many VMs are unhealthy")
     return next(
         (Wait(f"{one.name} is missing: {one.missing}") for one in needs if one.missing), None
     )
@@ -77,7 +77,7 @@ def _recent_demand(need: Need, series: Series, question: Question) -> tuple[int,
         if members_for(demand, target, stuck) >= wish
     )
     if at == found[0].at and wish > (need.wish or 0):
-        return wish, Wait(f"{need.name} is too close to the capacity of {wish} members")
+        return wish, Wait(f"{need.name} is too close to the capacity of {wish} VMs")
     return wish, Wait(f"{need.name} needed {wish}", at + window, at)
 
 
@@ -101,7 +101,9 @@ def _speed_limit(rules: Autoscale, state: State, existing: int, now: datetime) -
     period = _period(rules)
     peak = max((one for one in state.peaks if now < one.until + period), default=None)
     highest = max(state.count, existing, peak.replicas if peak else 0)
-    why = f"at most a quarter of {highest} members is removed in {period.total_seconds() / 60:g} minutes"
+    why = (
+        f"at most a quarter of {highest} VMs is removed in {period.total_seconds() / 60:g} minutes"
+    )
     until = (
         None if peak is None and existing > state.count else (peak.until if peak else now) + period
     )

@@ -116,7 +116,7 @@ def notes(context: PlanningContext) -> Iterator[str]:
         return
     since = marked_since(context.fleet, context.observed, context.now)
     if not context.observed.exists:
-        yield "the fleet is deleted: it has neither members nor a scale set"
+        yield "the fleet is deleted: it has neither VMs nor a scale set"
     elif is_set_deleting(context):
         yield "the fleet is being deleted: its scale set is being deleted"
     elif since is not None:

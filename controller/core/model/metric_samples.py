@@ -59,7 +59,7 @@ class Sample:
         if not is_amount(self.total):
             return "its value is negative" if self.total < 0 else "its value is not a finite number"
         if self.serving and 2 * (self.covered or 0) < self.serving:
-            return f"it covers only {self.covered} of {self.serving} serving members"
+            return f"it covers only {self.covered} of {self.serving} serving VMs"
         return None
 
 

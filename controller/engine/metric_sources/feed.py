@@ -168,7 +168,7 @@ class Feed:
         if not values:
             example = next(iter(reading.by_label), "")[:_MAX_LABEL]
             found = f"; its values are for names such as {example!r}" if example else ""
-            raise MetricError(f"it has no usable value for a serving member{found}")
+            raise MetricError(f"it has no usable value for a serving VM{found}")
         new = self._new_members(at, now, _UNTIL_SCRAPED) - values.keys()
         measured = Sample.of_members(at, values, [name for name in names if name not in new])
         return replace(measured, new=len(new))
@@ -182,9 +182,7 @@ class Feed:
         try:
             self._addresses = await self.provider.addresses(ref.resource_group_id, ref.location)
         except ProviderError as error:
-            raise MetricError(
-                f"the addresses of the members cannot be read: {error.code}"
-            ) from error
+            raise MetricError(f"the addresses of the VMs cannot be read: {error.code}") from error
         self._addresses_at, self._addressed = now, names
 
 

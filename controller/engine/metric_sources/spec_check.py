@@ -110,7 +110,7 @@ def _errors(fleet: Fleet, defined: _Defined) -> Iterator[Diagnostic]:
         if refused or rules.min_replicas or rules.schedules or not rules.metrics:
             continue
         if not any(defined[one.name].is_total for one in rules.metrics):
-            message = "with `minReplicas: 0` this fleet would never grow again: its metrics are measured on its members"
+            message = "with `minReplicas: 0` this fleet would never grow again: its metrics are measured on its VMs"
             remedy = "add a metric that is a total, such as the length of a queue, or set `minReplicas: 1`"
             yield _error(fleet, Code.AUTOSCALE, message, remedy)
 

@@ -387,7 +387,7 @@ class FleetShape(Shape):
         names = Counter(instance.name.lower() for instance in self.instances or ())
         for name, count in names.items():
             if count > 1:
-                raise ValueError(f"instance {name} is listed {count} times")
+                raise ValueError(f"VM {name} is listed {count} times")
         return self
 
 

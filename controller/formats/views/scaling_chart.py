@@ -102,7 +102,7 @@ def chart_of(history: History, max_replicas: int | None, now: datetime) -> Chart
         levels=[Tick(scale.y(level), str(level)) for level in range(0, top + 1, step)],
         bands=[band for run in runs for band in _bands(run, scale)],
         description=(
-            f"Members from {points[0].at:%H:%M} to {now:%H:%M} UTC: at least {min(counts)}, "
+            f"VMs from {points[0].at:%H:%M} to {now:%H:%M} UTC: at least {min(counts)}, "
             f"at most {max(counts)}, last {counts[-1]}"
         ),
     )

@@ -28,7 +28,7 @@ def headline(one: PoolScaling) -> str:
         else f"the spec allows {rules.min_replicas} to {rules.max_replicas}"
     )
     pool = f"Pool {one.pool}: " if one.pool else ""
-    return f"{pool}{counted(one.count, 'member')}{start}; {limits}."
+    return f"{pool}{counted(one.count, 'VM')}{start}; {limits}."
 
 
 def sentences(one: PoolScaling) -> list[str]:
@@ -45,12 +45,12 @@ def warnings(one: PoolScaling) -> list[str]:
     """Return what a person should look at."""
     decision = one.decision
     found = [
-        f"{need.name} is missing: {need.missing}. No member is removed meanwhile."
+        f"{need.name} is missing: {need.missing}. No VM is removed meanwhile."
         for need in (decision.missing if decision else ())
         if not need.is_pending
     ]
     if decision and decision.is_limited:
-        found.append(f"{decision.wanted} members are needed, but maxReplicas is {one.count}.")
+        found.append(f"{decision.wanted} VMs are needed, but maxReplicas is {one.count}.")
     return found + [
         f'The date of schedule "{name}" has passed; remove it from the spec.'
         for name in one.past_schedules
@@ -116,13 +116,13 @@ def _coverage(need: Need) -> str | None:
     sample = need.sample
     if sample is None or sample.covered == sample.serving:
         return None
-    return f"{need.name} has values of {sample.covered} of {sample.serving} serving members; their average counts for all."
+    return f"{need.name} has values of {sample.covered} of {sample.serving} serving VMs; their average counts for all."
 
 
 def _new_members(need: Need) -> str | None:
     if need.sample is None or not need.sample.new:
         return None
-    return f"{need.name} does not include {counted(need.sample.new, 'new member')} yet."
+    return f"{need.name} does not include {counted(need.sample.new, 'new VM')} yet."
 
 
 def _schedules(one: PoolScaling) -> Iterator[str]:
@@ -132,14 +132,14 @@ def _schedules(one: PoolScaling) -> Iterator[str]:
 
     if found := limit_at(one.rules, one.at):
         zone = next(off.zone for off in one.rules.off_hours if off.name == found.name)
-        members = counted(found.replicas, "running member")
+        members = counted(found.replicas, "running VM")
         yield f'Schedule "{found.name}": at most {members} until {clock(found.until, one.at, zone)}.'
     if found := one.schedule:
-        members = counted(found.replicas, "member")
+        members = counted(found.replicas, "VM")
         yield f'Schedule "{found.name}": at least {members} until {local(found, found.until)}.'
     if found := one.next_schedule:
         ready, start = local(found, found.ready_at), local(found, found.starts_at, found.ready_at)
-        members = counted(found.replicas, "member")
+        members = counted(found.replicas, "VM")
         quota = " Quota is sufficient." if one.has_quota else ""
         yield f'Next: "{found.name}", {members} ready at {ready}, created from {start}.{quota}'
 

@@ -99,7 +99,7 @@ _TABLE = (
         Code.INSTANCE_PROTECTION,
         "protectionPolicy protectFromScaleIn protectFromScaleSetActions instanceProtection",
         "Azure's instance protection belongs to an existing VM, not to a template",
-        "list the instance in `spec.protection.instances`, or protect the VM in Azure, which Evenkeel respects",
+        "list the VM in `spec.protection.instances`, or protect the VM in Azure, which Evenkeel respects",
     ),
     UnsupportedParameter(
         Code.BASIC_LOAD_BALANCER,

@@ -28,7 +28,7 @@ class ScaleIn(SpecModel):
 
 
 class ProtectedInstance(SpecModel):
-    """Protection of one instance from deletion."""
+    """Protection of one VM from deletion."""
 
     name: InstanceName
     """Name of the VM."""
@@ -41,10 +41,10 @@ class ProtectedInstance(SpecModel):
 
 
 class Protection(SpecModel):
-    """Instances that must not be deleted."""
+    """VMs that must not be deleted."""
 
     instances: ListOf[ProtectedInstance] = ()
-    """Instances that Evenkeel does not delete."""
+    """VMs that Evenkeel does not delete."""
     manage_locks: bool = False
     """Create a `CanNotDelete` lock in Azure for each of them, and remove it when the protection ends. It needs the role `lock-role.json`."""
 

@@ -125,7 +125,7 @@ class Spec(SpecModel):
     backup: Backup | None = None
     """Backups of each VM. Absent: none are started, and none are stopped."""
     protection: Protection = Protection()
-    """Instances that must not be deleted."""
+    """VMs that must not be deleted."""
     adopt: ListOf[InstanceName] = ()
     """Existing VMs of the scale set that become part of the fleet."""
     adoption_policy: Literal["Keep", "Replace"] = "Keep"

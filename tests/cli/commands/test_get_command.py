@@ -103,7 +103,7 @@ def test_label_selectors(two: Shell, selector: str, found: list[str]) -> None:
 
 def test_labels_select_instances(two: Shell) -> None:
     """A selector also selects the instances of fleets."""
-    assert two.run("get", "instances", "-l", "team=core").err.endswith("no instances found\n")
+    assert two.run("get", "instances", "-l", "team=core").err.endswith("no VMs found\n")
     assert len(two.run("get", "instances", "-l", "!team", "-o", "name").out.splitlines()) == 6
 
 

@@ -45,7 +45,7 @@ def test_empty_lists(shell: Shell) -> None:
     shell.spec()
     listing = shell.run("get", "instances", "-o", "json").document
     assert listing == {"apiVersion": "evenkeel/v1alpha1", "kind": "List", "items": []}
-    assert shell.run("get", "instances").err.endswith("no instances found\n")
+    assert shell.run("get", "instances").err.endswith("no VMs found\n")
 
 
 def test_fleets_by_name(shell: Shell) -> None:

@@ -273,7 +273,7 @@ def test_deleted_fleet_needs_nothing() -> None:
     """Without a scale set nothing is planned."""
     made = planned(DELETED, observed(exists=False, scale_set=None))
     assert (made.steps, made.blocked, made.desired) == ((), (), 0)
-    assert made.notes == ("the fleet is deleted: it has neither members nor a scale set",)
+    assert made.notes == ("the fleet is deleted: it has neither VMs nor a scale set",)
 
 
 def test_suspended_deletions_keep_everything() -> None:

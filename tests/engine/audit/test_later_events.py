@@ -129,7 +129,7 @@ def test_override_is_the_cause(tmp_path: Path) -> None:
     text = " ".join(
         "".join(shell.run("explain", f"web/web-00000{n}", env=env).out for n in "12").split()
     )
-    assert "count: override of 1 member until " in text
+    assert "count: override of 1 VM until " in text
     assert "set by ana: quiet night" in text
 
 

@@ -58,9 +58,9 @@ def test_explain_shows_every_number(tmp_path: Path) -> None:
 
     setup, steady = run_sampled(tmp_path, script, resync_seconds=240.0)
     assert steady.splitlines()[2:6] == [
-        "7 members since 12:00 UTC; the spec allows 2 to 20.",
+        "7 VMs since 12:00 UTC; the spec allows 2 to 20.",
         "cpu needs 7 (388 / 60), requests needs 5 (1,190 / 250): the highest is used.",
-        'Next: "opening", 18 members ready at 08:55 CET on Monday, created from 08:52 CET.',
+        'Next: "opening", 18 VMs ready at 08:55 CET on Monday, created from 08:52 CET.',
         '! The date of schedule "sale" has passed; remove it from the spec.',
     ]
     state, now = setup.state("web"), NOW + timedelta(minutes=30)
@@ -89,7 +89,7 @@ def test_maximum_and_missing_metric(tmp_path: Path) -> None:
 
     async def script(setup: ServiceSetup) -> None:
         await publish_for(setup, 8, cpu=1500)
-        limited = "25 members are needed, but maxReplicas is 20"
+        limited = "25 VMs are needed, but maxReplicas is 20"
         assert count(setup) == 20
         assert condition(setup, "ScalingLimited") == f"True TooManyReplicas: {limited}"
         assert events(setup, "ScalingLimited") == [limited]
@@ -110,9 +110,9 @@ def test_without_a_daemon(tmp_path: Path) -> None:
     assert shell.run(*scale).code == 0
     for command in ("explain", "describe"):
         text = " ".join(shell.run(command, "web").out.split())
-        assert "5 members since" in text
-        assert "Override: 5 members until" in text
-        assert 'Next: "opening", 18 members ready at 08:55' in text
+        assert "5 VMs since" in text
+        assert "Override: 5 VMs until" in text
+        assert 'Next: "opening", 18 VMs ready at 08:55' in text
     assert "ScalingActive Unknown NotDecided" in text
     (pool,) = shell.run("explain", "web", "-o", "json").document["scaling"]
     override = pool["override"]

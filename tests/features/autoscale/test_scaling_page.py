@@ -64,7 +64,7 @@ def test_events_of_an_override() -> None:
     before = decided(2, 15)
     state = State(9, override=Override(9, NOW + HOUR, "ana", "load test"))
     during = replace(before, count=9, previous=9, cause=Cause.OVERRIDE, state=state)
-    words = "9 members until 2026-11-21 13:00 UTC, set by ana: load test"
+    words = "9 VMs until 2026-11-21 13:00 UTC, set by ana: load test"
     found = [
         f"{one.reason} {one.message}"
         for old, new in (({"a": before}, {"a": during}), ({"a": during}, {}))
