@@ -41,10 +41,10 @@ class Ending:
 
     @property
     def idle_seconds(self) -> float:
-        """For how long no VM has changed and no person has acted; 0 until the faults end."""
+        """For how long no VM has changed or was requested, and no person has acted; 0 until the faults end."""
         if self._world.faults_enabled or not self.changed_at:
             return 0.0
-        return self._world.now - max(self.changed_at.values())
+        return self._world.now - max(self._world.checker.last_creation, *self.changed_at.values())
 
     async def converge(self) -> float | None:
         """End the faults, and wait until all fleets match their specs. Return the seconds; None after a violation.

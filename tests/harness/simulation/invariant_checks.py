@@ -49,7 +49,7 @@ class InvariantChecker(GroundTruth):
 
     def __init__(self, world: World) -> None:
         super().__init__(world)
-        self.last_write = 0.0
+        self.last_write = self.last_creation = 0.0
         self._failed_creations = backoff.FailedCreations(self)
 
     def observation_arrived(
@@ -174,6 +174,7 @@ class InvariantChecker(GroundTruth):
         deletions.no_creation_while_absent(self, change)
         self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
+            self.last_creation = self.world.now
             sent = self.creations_sent.setdefault(change.ref.id, [])
             sent.append((self.world.now, self.allowed(process, change, change.intent.fleet)))
 
