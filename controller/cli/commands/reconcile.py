@@ -140,7 +140,7 @@ def _command(name: str, text: str, *, only_plans: bool) -> click.Command:
         return reconcile(request)
 
     left_out = _ONLY_FOR_CHANGES if only_plans else ()
-    options = (
+    options: tuple[Callable[[Any], Any], ...] = (
         specs_argument,
         *(option for key, option in _OPTIONS.items() if key not in left_out),
         prices_option,

@@ -31,7 +31,8 @@ class Need(NamedTuple):
 
     ``expected`` is ``demand`` with the growth that is expected until new members serve, or ``learned`` (from past weeks) if that is
     higher. If the metric cannot be used, ``missing`` says why, and the numbers are None. ``is_pending``: it is too
-    early to tell, so ``fallbackReplicas`` does not apply.
+    early to tell, so ``fallbackReplicas`` does not apply. ``problem``: why the last read has failed, while an
+    earlier value is still used.
     """
 
     name: str
@@ -44,6 +45,7 @@ class Need(NamedTuple):
     missing: str = ""
     is_pending: bool = False
     added: int = 0
+    problem: str = ""
 
 
 class Occurrence(NamedTuple):

@@ -77,7 +77,8 @@ def need_of(metric: MetricTarget, series: Series, question: Question) -> Need:
         expected = max(expected, learned or 0)
     needed = members_for(expected, target, 0)
     added = _added(max(needed, rules.min_replicas), members) if needed else 0
-    return Need(name, target, newest, demand, expected, learned, needed + added, added=added)
+    need = Need(name, target, newest, demand, expected, learned, needed + added, added=added)
+    return need._replace(problem=series.problem)
 
 
 def _wanted(question: Question) -> int:

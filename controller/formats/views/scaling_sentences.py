@@ -49,6 +49,11 @@ def warnings(one: PoolScaling) -> list[str]:
         for need in (decision.missing if decision else ())
         if not need.is_pending
     ]
+    found += [
+        f"{need.name} still has its earlier value: {need.problem}."
+        for need in (decision.needs if decision else ())
+        if need.problem
+    ]
     if decision and decision.is_limited:
         found.append(f"{decision.wanted} VMs are needed, but maxReplicas is {one.count}.")
     return found + [

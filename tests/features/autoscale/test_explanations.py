@@ -101,6 +101,22 @@ def test_maximum_and_missing_metric(tmp_path: Path) -> None:
     run_sampled(tmp_path, script)
 
 
+def test_malformed_file_is_named_early(tmp_path: Path) -> None:
+    """A metric file that becomes malformed is named while its earlier value is still used."""
+    autoscaled(tmp_path, "algorithm: HPA,", cpu=60)
+
+    async def script(setup: ServiceSetup) -> None:
+        await publish_for(setup, 3, cpu=120)
+        (file,) = tmp_path.rglob("*cpu*.json")
+        file.write_text('{"value": 12')
+        await publish_for(setup, 2)
+        assert condition(setup, "ScalingActive").startswith("True")
+        words = f"! cpu still has its earlier value: {file} is malformed"
+        assert words in " ".join(explain(setup).split())
+
+    run_sampled(tmp_path, script, resync_seconds=60.0)
+
+
 def test_without_a_daemon(tmp_path: Path) -> None:
     """A14, A16: without a daemon, commands show the count, the override with owner and reason, and the next schedule."""
     shell = Shell(tmp_path)
