@@ -107,7 +107,7 @@ def test_malformed_file_is_named_early(tmp_path: Path) -> None:
 
     async def script(setup: ServiceSetup) -> None:
         await publish_for(setup, 3, cpu=120)
-        (file,) = tmp_path.rglob("*cpu*.json")
+        file = setup.directory / "cpu-web.json"
         file.write_text('{"value": 12')
         await publish_for(setup, 2)
         assert condition(setup, "ScalingActive").startswith("True")
