@@ -33,6 +33,9 @@ if TYPE_CHECKING:
     from providers.summary import VmState, VmSummary
 
 SHORTEST_PAUSE_SECONDS = 2.0
+FIRST_PASSES_PAUSE_SECONDS = 10.0
+"""The longest pause between two counts while fleets wait for their first pass. The counts decide which come first."""
+
 LOCKS_AT_ONCE = 25
 MAX_FAILURES = 3
 """After this many temporary failures in a row, VMs are listed instead of counted."""
@@ -87,6 +90,7 @@ class _Rounds:
         self._failures = 0
         self._problems: dict[str, str] = {}
         self._looked_up: frozenset[str] = frozenset()
+        self._counted: Sequence[str] = ()
         self._wake_up = asyncio.Event()
 
     async def run(self) -> None:
@@ -101,9 +105,15 @@ class _Rounds:
                 rest = SHORTEST_PAUSE_SECONDS
                 if (pause := await self._round()) is not None:
                     await self._deps.clock.sleep(pause)
-                    # Half the interval, because a summary may be as old as the whole one.
-                    rest = self._deps.budgets.wanted_resync / 2 - SHORTEST_PAUSE_SECONDS
+                    rest = self._seconds_between_rounds() - SHORTEST_PAUSE_SECONDS
                 await sleep_unless(self._wake_up, rest, self._deps.clock)
+
+    def _seconds_between_rounds(self) -> float:
+        # Half the interval, because a summary may be as old as the whole one.
+        usual = self._deps.budgets.wanted_resync / 2
+        if any(map(self._is_waiting, self._counted)):
+            return min(usual, FIRST_PASSES_PAUSE_SECONDS)
+        return usual
 
     async def _let_edits_go_first(self) -> None:
         """Wait until specs have been read, and a moment for the passes over those that were edited meanwhile.
@@ -202,7 +212,7 @@ class _Rounds:
 
     async def _count(self, fleets: Sequence[_Fleet]) -> dict[str, list[_Fleet]]:
         """Compare the fleets with the provider's counts. Return those for which there are none, by subscription."""
-        subscriptions = _by_subscription(fleets)
+        subscriptions, self._counted = _by_subscription(fleets), ()
         if self._reader is None:
             return subscriptions
         try:
@@ -220,6 +230,8 @@ class _Rounds:
         missing = {name: own for name, own in subscriptions.items() if name not in answered}
         keys = [one.state.key for one in fleets if one.spec.ref.subscription.lower() in answered]
         self._compare({key: found.get(key, NO_VMS) for key in keys})
+        # A list of all VMs would take the requests that first passes wait for, so it is never hurried.
+        self._counted = () if missing else keys
         return missing
 
     async def _list(self, subscription: str, fleets: Sequence[_Fleet]) -> bool:

@@ -88,6 +88,25 @@ def test_early_plan_is_no_result(tmp_path: Path) -> None:
     VirtualAzure(SIZE, tmp_path).run(story)
 
 
+def test_loss_among_waiting_fleets(tmp_path: Path) -> None:
+    """While fleets wait for their first pass after a takeover, one that loses a VM does not wait for the regular summary."""
+
+    async def story(azure: VirtualAzure) -> None:
+        azure.latency, azure.graph_lag = 4, 0
+        killed = azure.start("state-0")
+        await azure.clock.sleep(1)
+        killed.kill()
+        other = azure.start("state-1")
+        await azure.until(lambda: other.held, step=1)
+        summaries, last = azure.requests["count"], other.held[-1]
+        await azure.until(lambda: azure.requests["count"] > summaries)
+        azure.lose_vm(last.name)
+        seconds = await azure.until(lambda: other.service.store.fleet(last.key).working)
+        assert seconds < 30, "summaries are 30 seconds apart at other times"
+
+    VirtualAzure(Size(50, 1), tmp_path).run(story)
+
+
 def test_false_alarm(tmp_path: Path) -> None:
     """If the silent daemon returns, it keeps its fleets, and a later takeover does not rely on the early observations."""
 
