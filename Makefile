@@ -147,17 +147,17 @@ image:
 	@if command -v docker >/dev/null && docker info >/dev/null 2>&1; then docker build $(if $(BASE),--build-arg BASE=$(BASE)) -t evenkeel .; \
 	else buildah bud --isolation chroot $(if $(BASE),--build-arg BASE=$(BASE)) -t evenkeel .; fi
 
-bench: $(STAMP) ## compare Evenkeel with az and the Azure SDKs, and measure CPU time and memory (ten minutes)
-	@$(BIN)/python -m benchmarks.run
+bench: $(STAMP) ## compare Evenkeel with Terraform, az and the Azure SDKs, and measure CPU time (25 minutes)
+	@$(BIN)/python -m benchmarks.run $(if $(WRITE),--write)
 
 bench-clients: $(STAMP)
-	@$(BIN)/python -m benchmarks.run --only clients
+	@$(BIN)/python -m benchmarks.run --only clients $(if $(WRITE),--write)
 
 bench-scale: $(STAMP)
 	@$(BIN)/python -m benchmarks.scale $(if $(FLEETS),--fleets $(FLEETS)) $(if $(MEMBERS),--members $(MEMBERS)) $(if $(ONLY),--only $(ONLY)) $(if $(WRITE),--write)
 
 daemon-proof: $(RUNTIME_STAMP)
-	@for proof in reaction pages kills soak; do $(BIN)/python -m benchmarks.daemon_proof $$proof; done
+	@for proof in reaction kills soak; do $(BIN)/python -m benchmarks.daemon_proof $$proof; done
 
 # atheris has wheels only for Linux on x86-64, so it is not in a lock file and has its own environment.
 fuzz:

@@ -1,221 +1,163 @@
-"""An emulator process, and the commands with which Evenkeel, az and the Azure SDKs use it. See ``comparison``."""
+"""The commands with which Evenkeel, Terraform, az and the Azure SDKs do the tasks of ``comparison``."""
 
 from __future__ import annotations
 
 import json
 import os
-import platform
 import re
-import ssl
 import subprocess
 import sys
-import time
-from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from http.client import HTTPSConnection
+from enum import Enum, auto
+from functools import partial
 from importlib.metadata import version
 from pathlib import Path
-from tempfile import TemporaryDirectory, TemporaryFile
-from typing import TYPE_CHECKING, Any
-from urllib.parse import urlsplit
+from typing import TYPE_CHECKING
+
+from benchmarks.running_emulator import BIN, GROUP
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator
+
+    from benchmarks.running_emulator import Arm
 
 ROOT = Path(__file__).resolve().parent.parent
-BIN = Path(sys.executable).parent
-AZ = Path(os.environ.get("AZ_VENV", ROOT / ".venv-az")) / "bin" / "az"
-NODE = ROOT / "tests" / "harness" / "clients" / "node"
+_AZ = Path(os.environ.get("AZ_VENV", ROOT / ".venv-az")) / "bin" / "az"
+_NODE = ROOT / "tests" / "harness" / "clients" / "node"
+_INIT_TERRAFORM = ROOT / "benchmarks" / "terraform" / "init.sh"
+
+
+class Task(Enum):
+    """What a client is asked to do."""
+
+    CREATE = auto()
+    READ = auto()
+    REPLACE = auto()
+    SHRINK = auto()
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
-    """Time and CPU time of a client in seconds, and its requests if they were counted."""
+class Client:
+    """``commands`` do one of the ``tasks``, after which there is a given number of VMs.
 
-    seconds: float
-    cpu: float
-    requests: int | None = None
+    ``prepare`` is not measured, and returns the version of the client.
+    """
 
-
-def plain_environment() -> dict[str, str]:
-    """Return the caller's environment without proxies, and with bytecode caching, as an installed program has it."""
-    return {
-        name: value
-        for name, value in os.environ.items()
-        if "proxy" not in name.lower() and name != "PYTHONDONTWRITEBYTECODE"
-    }
+    name: str
+    tasks: tuple[Task, ...]
+    prepare: Callable[[Arm], str]
+    commands: Callable[[Arm, Task, int], Iterator[list[str]]]
 
 
-def timed(command: list[str], folder: Path, environment: Mapping[str, str]) -> Figure:
-    """Run a command. Raises ``RuntimeError`` with its output if it fails."""
-    with TemporaryFile("w+") as output:
-        started = time.monotonic()
-        process = subprocess.Popen(
-            command, stdout=output, stderr=output, cwd=folder, env=environment
-        )
-        _, status, usage = os.wait4(process.pid, 0)
-        seconds = time.monotonic() - started
-        process.returncode = os.waitstatus_to_exitcode(status)
-        if process.returncode:
-            output.seek(0)
-            raise RuntimeError(f"{' '.join(command)}\n{output.read()[-4000:]}")
-    return Figure(seconds, usage.ru_utime + usage.ru_stime)
-
-
-@dataclass(frozen=True, slots=True)
-class Arm:
-    """A running emulator. ``traffic`` is the directory of recorded requests, if there is one."""
-
-    url: str
-    ca_file: str
-    subscription: str
-    folder: Path
-    traffic: Path | None
-
-    def run(self, *commands: list[str]) -> Figure:
-        """Run commands one after the other, and return the sum of their figures."""
-        before = self._recorded()
-        figures = [timed(command, self.folder, self._environment()) for command in commands]
-        return Figure(
-            sum(one.seconds for one in figures),
-            sum(one.cpu for one in figures),
-            self._recorded() - before if self.traffic else None,
-        )
-
-    def approval(self, command: list[str]) -> str:
-        """Return the token with which a command of Evenkeel may make a large deletion."""
-        plan = subprocess.run(
-            [*command, "--dry-run"],
-            check=True,
-            capture_output=True,
-            text=True,
-            cwd=self.folder,
-            env=self._environment(),
-        )
-        return re.findall(r"--approve[ =](\w+)", plan.stdout)[0]
-
-    def states(self, group: str) -> dict[str, str]:
-        """Return the provisioning states of the VMs in a resource group, by name."""
-        found = self._send("GET", group, "")["value"]
-        return {vm["name"]: vm["properties"]["provisioningState"] for vm in found}
-
-    def delete(self, group: str, count: int) -> None:
-        """Delete some VMs, as a person might, and wait until they no longer exist."""
-        names = sorted(self.states(group))[:count]
-        for name in names:
-            self._send("DELETE", group, f"/{name}")
-        while self.states(group).keys() & names:
-            time.sleep(0.25)
-
-    def _send(self, method: str, group: str, rest: str) -> Any:
-        place = f"/subscriptions/{self.subscription}/resourceGroups/{group}/providers"
-        path = f"{place}/Microsoft.Compute/virtualMachines{rest}?api-version=2024-07-01"
-        trusted = ssl.create_default_context(cafile=self.ca_file)
-        with closing(HTTPSConnection(urlsplit(self.url).netloc, context=trusted)) as connection:
-            connection.request(method, path, headers={"Authorization": "Bearer any"})
-            answer = connection.getresponse()
-            body = answer.read()
-        if answer.status >= 300:
-            raise RuntimeError(f"{method} {path}: {answer.status} {body[:400]!r}")
-        return json.loads(body or "null")
-
-    def _recorded(self) -> int:
-        return len(list(self.traffic.glob("*.json"))) if self.traffic else 0
-
-    def _environment(self) -> dict[str, str]:
-        return plain_environment() | {
-            "HOME": str(self.folder),
-            "NO_COLOR": "1",
-            "NODE_EXTRA_CA_CERTS": self.ca_file,
-            "REQUESTS_CA_BUNDLE": self.ca_file,
-            "AZURE_CONFIG_DIR": str(self.folder / "az"),
-            "AZURE_CORE_INSTANCE_DISCOVERY": "false",
-            "AZURE_CORE_COLLECT_TELEMETRY": "false",
-            "AZURE_CORE_ENCRYPT_TOKEN_CACHE": "false",
-            "AZURE_CORE_DISPLAY_REGION_IDENTIFIED": "false",
-        }
-
-
-@contextmanager
-def emulator(*, speed: int, seed: int, traffic: bool) -> Iterator[Arm]:
-    """Run an emulator for the duration of the context."""
-    with TemporaryDirectory(prefix="evenkeel-clients-") as name:
-        folder = Path(name)
-        recorded = folder / "traffic" if traffic else None
-        command = [str(BIN / "evenkeel"), "emulator", "--port", "0", "--state", "none"]
-        command += ["--speed", str(speed), "--seed", str(seed), "--throttle", "off"]
-        command += ["--traffic", str(recorded)] if recorded else []
-        with subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, cwd=folder
-        ) as process:
-            try:
-                started = json.loads(process.stdout.readline() if process.stdout else "")
-                ca_file = str(folder / started["caFile"])
-                yield Arm(started["url"], ca_file, started["subscription"], folder, recorded)
-            finally:
-                process.terminate()
-
-
-def evenkeel(arm: Arm, group: str, replicas: int, *options: str) -> list[str]:
-    """Return the command for a pass over a fleet with its own resource group."""
+def _evenkeel(arm: Arm, task: Task, count: int) -> Iterator[list[str]]:
     text = (ROOT / "specs" / "web.yaml").read_text(encoding="utf-8")
-    text = text.replace("web-rg", group).replace("replicas: 6", f"replicas: {replicas}")
+    text = text.replace("replicas: 6", f"replicas: {count}")
     # Like the other clients: Regular VMs without extensions.
     text = re.sub(r"(?m)^  spot:\n(    .*\n)+", "", text)
     text = re.sub(r"(?m)^    health:.*\n", "", text)
-    spec = arm.folder / f"{group}.yaml"
-    spec.write_text(text, encoding="utf-8")
-    where = ["--provider", "azure", "--arm-url", arm.url, "--arm-ca", arm.ca_file]
-    return [str(BIN / "evenkeel"), "reconcile", str(spec), *where, *options]
+    (arm.folder / "web.yaml").write_text(text, encoding="utf-8")
+    command = [str(BIN / "evenkeel"), "reconcile", "web.yaml", "--provider", "azure"]
+    command += ["--arm-url", arm.url, "--arm-ca", arm.ca_file]
+    if task is Task.SHRINK:
+        plan = arm.output([*command, "--dry-run"])
+        if asked := re.search(r"--approve[ =](\w+)", plan):
+            command += ["--approve", asked[1]]
+    yield [*command, "--detailed-exitcode" if task is Task.READ else "--until-converged"]
 
 
-def plain(arm: Arm, verb: str, group: str, count: int) -> list[str]:
-    """Return the command for the Python SDK."""
-    script_file = str(ROOT / "benchmarks" / "plain_sdk.py")
-    place = [arm.url, arm.ca_file, arm.subscription, group, str(count)]
-    return [sys.executable, script_file, verb, *place]
+def _prepare_terraform(kind: str, arm: Arm) -> str:
+    place = {"URL": arm.url, "CA": arm.ca_file, "SUBSCRIPTION": arm.subscription}
+    environment = {**os.environ, **place, "TENANT": arm.tenant}
+    printed = subprocess.check_output(
+        [_INIT_TERRAFORM, kind], text=True, cwd=arm.folder, env=environment
+    )
+    arm.variables.update(line.split("=", 1) for line in printed.split("\0") if line)
+    found = json.loads(arm.output(["terraform", "version", "-json"]))
+    (provider,) = found["provider_selections"].values()
+    return f"Terraform {found['terraform_version']}, azurerm {provider}"
 
 
-def script(arm: Arm, verb: str, group: str, count: int) -> list[str]:
-    """Return the command for the JavaScript SDK."""
-    place = [arm.url, arm.subscription, group, str(count)]
-    return ["node", str(NODE / "loop.mjs"), verb, *place]
+def _terraform(arm: Arm, task: Task, count: int) -> Iterator[list[str]]:
+    verb = ["plan", "-detailed-exitcode"] if task is Task.READ else ["apply", "-auto-approve"]
+    group = f"/subscriptions/{arm.subscription}/resourceGroups/{GROUP}"
+    subnet = f"{group}/providers/Microsoft.Network/virtualNetworks/net/subnets/web"
+    values = [f"-var=group={GROUP}", f"-var=subnet={subnet}", f"-var=replicas={count}"]
+    # With the default of 10 it would create the VMs in five rounds.
+    yield ["terraform", *verb, "-parallelism=50", *values]
 
 
-def log_in(arm: Arm) -> None:
+def _python_sdk(arm: Arm, task: Task, count: int) -> Iterator[list[str]]:
+    verbs = {Task.CREATE: "run", Task.READ: "list", Task.REPLACE: "fill", Task.SHRINK: "shrink"}
+    place = [arm.url, arm.ca_file, arm.subscription, GROUP, str(count)]
+    yield [sys.executable, str(ROOT / "benchmarks" / "plain_sdk.py"), verbs[task], *place]
+
+
+def _prepare_javascript(arm: Arm) -> str:
+    arm.variables["NODE_EXTRA_CA_CERTS"] = arm.ca_file
+    package = _NODE / "node_modules" / "@azure" / "arm-compute" / "package.json"
+    return f"@azure/arm-compute {json.loads(package.read_text())['version']}"
+
+
+def _javascript_sdk(arm: Arm, task: Task, count: int) -> Iterator[list[str]]:
+    verb = "list" if task is Task.READ else "run"
+    yield ["node", str(_NODE / "loop.mjs"), verb, arm.url, arm.subscription, GROUP, str(count)]
+
+
+def _prepare_az(arm: Arm) -> str:
     """Point az at the emulator, and create its resource group and network."""
-    az, group = str(AZ), ["--resource-group", "az-rg"]
+    switches = ("INSTANCE_DISCOVERY", "COLLECT_TELEMETRY", "ENCRYPT_TOKEN_CACHE")
+    arm.variables.update({f"AZURE_CORE_{name}": "false" for name in switches})
+    arm.variables.update(REQUESTS_CA_BUNDLE=arm.ca_file, AZURE_CONFIG_DIR=str(arm.folder / "az"))
+    az, group = str(_AZ), ["--resource-group", GROUP]
     login = [az, "login", "--service-principal", "--username", "any", "--password", "any"]
     arm.run(
         [az, "cloud", "register", "--name", "LOCAL", "--endpoint-resource-manager", arm.url],
         [az, "cloud", "set", "--name", "LOCAL"],
-        [*login, "--tenant", "11111111-1111-1111-1111-111111111111"],
-        [az, "group", "create", "--name", "az-rg", "--location", "westeurope"],
+        [*login, "--tenant", arm.tenant],
+        [az, "group", "create", "--name", GROUP, "--location", "westeurope"],
         [az, "network", "vnet", "create", "--name", "net", "--subnet-name", "web", *group],
     )
+    return f"az {json.loads(arm.output([az, 'version']))['azure-cli']}"
 
 
-def az_creations() -> Iterator[list[str]]:
-    """Yield the commands for a scale set and a third of the VMs in each zone: ``--count`` works for one zone."""
-    group = ["--resource-group", "az-rg"]
-    make_set = [str(AZ), "vmss", "create", "--name", "web", "--orchestration-mode", "Flexible"]
+def _az(_arm: Arm, task: Task, count: int) -> Iterator[list[str]]:
+    az, group = str(_AZ), ["--resource-group", GROUP]
+    if task is Task.READ:
+        yield [az, "vm", "list", "--output", "none", *group]
+        return
+    make_set = [az, "vmss", "create", "--name", "web", "--orchestration-mode", "Flexible"]
     yield [*make_set, "--zones", "1", "2", "3", "--platform-fault-domain-count", "1", *group]
-    make_vm = [str(AZ), "vm", "create", "--vmss", "web", "--image", "Ubuntu2204", *group]
-    make_vm += ["--size", "Standard_D2s_v5", "--vnet-name", "net", "--subnet", "web"]
-    make_vm += ["--admin-username", "azureuser", "--generate-ssh-keys", "--nsg-rule", "NONE"]
-    make_vm += ["--public-ip-address", ""]
-    for zone, count in (("1", 17), ("2", 17), ("3", 16)):
-        yield [*make_vm, "--name", f"web{zone}", "--zone", zone, "--count", str(count)]
+    make_vms = [az, "vm", "create", "--vmss", "web", "--image", "Ubuntu2204", *group]
+    make_vms += ["--size", "Standard_D2s_v5", "--vnet-name", "net", "--subnet", "web"]
+    make_vms += ["--admin-username", "azureuser", "--generate-ssh-keys", "--nsg-rule", "NONE"]
+    make_vms += ["--public-ip-address", ""]
+    # --count works for one zone.
+    for zone in (1, 2, 3):
+        share = str((count + 3 - zone) // 3)
+        yield [*make_vms, "--name", f"web{zone}", "--zone", str(zone), "--count", share]
 
 
-def versions() -> str:
-    """Return the versions of Python and of the installed clients."""
-    found = [f"Python {platform.python_version()}"]
-    found.append(f"azure-mgmt-compute {version('azure-mgmt-compute')}")
-    if AZ.exists():
-        output = subprocess.run([str(AZ), "version"], capture_output=True, text=True, check=True)
-        found.append(f"azure-cli {json.loads(output.stdout)['azure-cli']}")
-    package = NODE / "node_modules" / "@azure" / "arm-compute" / "package.json"
-    if package.exists():
-        found.append(f"@azure/arm-compute {json.loads(package.read_text())['version']}")
-    return ", ".join(found)
+_BASICS = (Task.CREATE, Task.READ)
+EVENKEEL = Client("Evenkeel", tuple(Task), lambda _: "", _evenkeel)
+PYTHON_SDK = Client(
+    "Python SDK",
+    tuple(Task),
+    lambda _: f"azure-mgmt-compute {version('azure-mgmt-compute')}",
+    _python_sdk,
+)
+JAVASCRIPT_SDK = Client("JavaScript SDK", _BASICS, _prepare_javascript, _javascript_sdk)
+_TERRAFORM = [
+    Client(name, (*_BASICS, Task.SHRINK), partial(_prepare_terraform, kind), _terraform)
+    for name, kind in (("Terraform, VMs", "vms"), ("Terraform, scale set", "scale_set"))
+]
+
+
+def installed() -> list[Client]:
+    """Return the clients that can run here, and name the others. Installs Terraform if there is micromamba."""
+    has_terraform = subprocess.run([_INIT_TERRAFORM], check=False).returncode == 0
+    optional = [(one, has_terraform) for one in _TERRAFORM]
+    optional.append((JAVASCRIPT_SDK, (_NODE / "node_modules").is_dir()))
+    optional.append((Client("az", _BASICS, _prepare_az, _az), _AZ.exists()))
+    if missing := [one.name for one, is_there in optional if not is_there]:
+        print(f"skipped until make clients installs them: {'; '.join(missing)}", file=sys.stderr)
+    return [EVENKEEL, PYTHON_SDK, *(one for one, is_there in optional if is_there)]

@@ -1,167 +1,132 @@
-"""Compares Evenkeel with az and the Azure SDKs on the emulator, and its start with that of Python.
+"""Compares Evenkeel with Terraform, az and the Azure SDKs on the emulator, and its start with that of Python.
 
-In each run all clients do each task in turn, each in its own process and resource group, and the result is checked.
-Requests are counted in one more run, because recording them takes time. Clients that are not installed are skipped.
+In each run, each client has its own emulator. They run at real speed, because Terraform has pauses of a fixed length,
+which a faster region would count against it. So clients mostly wait during a change, and make it side by side. For
+tasks without changes they take turns. The result of each task is checked.
 """
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
+from contextlib import ExitStack
+from dataclasses import astuple, replace
 from pathlib import Path
+from statistics import median
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from benchmarks import clients
-from benchmarks import comparison_tables as tables
-from benchmarks.clients import AZ, BIN, NODE, ROOT, Arm, emulator, evenkeel, plain, script
-from benchmarks.comparison_tables import EVENKEEL, PYTHON, SDK, Task
+from benchmarks.clients import EVENKEEL, JAVASCRIPT_SDK, PYTHON_SDK, ROOT, Task, installed
+from benchmarks.page import amount, machine, table
+from benchmarks.running_emulator import BIN, emulator, plain_environment, timed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
-    from benchmarks.clients import Figure
+    from benchmarks.clients import Client
+    from benchmarks.running_emulator import Arm, Figure
 
-    Result = tuple[Task, str, Figure]
-
-FAST = 60
-"""The emulator's time runs this much faster, so that a VM starts within about a second."""
+    Result = tuple[Client, Figure]
 
 FEW, LOST, MANY = 50, 5, 1000
-AZ_RUNS = 3
-"""az takes longer than all other clients together, so it has at most this many timed runs."""
-
-STARTS = 3
-"""Starts of each short command in one run."""
+TURNS = 3
+"""How often a short command is repeated in one run."""
 
 STAGGER_SECONDS = 4.0
-"""Time between the starts of two clients at real speed, so that they do not load at the same time."""
-
-JAVASCRIPT = "JavaScript SDK"
-_WAIT = "--until-converged"
-_HAS_NODE = (NODE / "node_modules").is_dir()
+"""Time between the starts of two clients that run side by side, so that they do not load at the same time."""
 
 
-def compare(runs: int, *, real_speed: bool) -> str:
-    """Measure all clients, and return the tables."""
-    for name, is_there in (("az", AZ.exists()), ("the JavaScript SDK", _HAS_NODE)):
-        if not is_there:
-            _say(f"{name} is not installed and is skipped; make clients installs it")
-    results = list(_starts(runs * STARTS))
-    for run in range(runs):
-        _say(f"run {run + 1} of {runs} at {FAST} times the speed")
-        with emulator(speed=FAST, seed=run, traffic=False) as arm:
-            results += _life_of_a_fleet(arm, az=AZ.exists() and run < AZ_RUNS)
-    _say(f"a fleet of {MANY:,} VMs")
-    with emulator(speed=FAST, seed=0, traffic=False) as arm:
-        results += _large_fleet(arm, runs)
-    _say("counting requests" + (", and all runs at real speed" if real_speed else ""))
-    with ThreadPoolExecutor(max_workers=3 * runs) as pool:
-        waiting = []
-        for run in range(runs if real_speed else 0):
-            for client in (SDK, EVENKEEL, *([JAVASCRIPT] if _HAS_NODE else [])):
-                waiting.append(pool.submit(_at_real_speed, client, run))
+def compare(runs: int) -> str:
+    """Measure all clients, and return the block of the page."""
+    clients = installed()
+    with ExitStack() as emulators:
+        pairs = [
+            (client, emulators.enter_context(emulator(speed=1, seed=run, traffic=True)))
+            for run in range(runs)
+            for client in clients
+        ]
+        versions = dict.fromkeys(client.prepare(arm) for client, arm in pairs)
+        rows = [
+            *task_rows(f"0 → {FEW} VMs", _side_by_side(pairs, Task.CREATE, FEW)),
+            *task_rows("no changes", _in_turns(pairs * TURNS, FEW)),
+            *task_rows(f"replace {LOST} lost VMs", _side_by_side(pairs, Task.REPLACE, FEW)),
+            *task_rows(f"{FEW} → {FEW // 2} VMs", _side_by_side(pairs, Task.SHRINK, FEW // 2)),
+        ]
+    readers = [one for one in clients if one in (EVENKEEL, PYTHON_SDK, JAVASCRIPT_SDK)]
+    rows += task_rows(f"no changes, {MANY:,} VMs", _large_fleet(readers, runs * TURNS))
+    starts = _starts(runs * TURNS)
+    setting = f"{machine()}; runs: {runs}.\n{', '.join(filter(None, versions))}."
+    head = ("task", "client", "seconds", "CPU seconds", "MiB", "requests")
+    return f"{setting}\n\n{table(head, rows, labels=2)}\n\n{starts}"
+
+
+def task_rows(task: str, results: Iterable[Result]) -> Iterator[list[str]]:
+    """Yield a row with the medians of each client. Only the first row names the task."""
+    print(task, file=sys.stderr, flush=True)
+    figures = defaultdict(list)
+    for client, figure in results:
+        figures[client.name].append(astuple(figure))
+    for number, (name, runs) in enumerate(figures.items()):
+        medians = (amount(median(column)) for column in zip(*runs, strict=True))
+        yield ["" if number else task, name, *medians]
+
+
+def _side_by_side(pairs: Sequence[tuple[Client, Arm]], task: Task, count: int) -> Iterator[Result]:
+    waiting = []
+    with ThreadPoolExecutor(len(pairs)) as pool:
+        for client, arm in pairs:
+            if task in client.tasks:
+                waiting.append(pool.submit(_measure, client, arm, task, count))
                 time.sleep(STAGGER_SECONDS)
-        with emulator(speed=FAST, seed=0, traffic=True) as arm:
-            counted = [*_life_of_a_fleet(arm, az=AZ.exists()), *_large_fleet(arm, 1)]
-            second = _checked(arm, "second-rg", FEW, evenkeel(arm, "second-rg", FEW, _WAIT))
-        results += (one.result() for one in waiting)
-    load = os.getloadavg()[1]
-    setting = f"{clients.versions()};\n{runs} runs; load average at the end: {load:.0f}"
-    return tables.render(_grouped(results, counted), second, setting)
+    yield from (one.result() for one in waiting)
 
 
-def _grouped(results: Iterable[Result], counted: Iterable[Result]) -> tables.Figures:
-    """Group the timed runs by task and client, with the requests of the run that counted them."""
-    requests = {(task, client): figure.requests for task, client, figure in counted}
-    grouped: defaultdict[tuple[Task, str], list[Figure]] = defaultdict(list)
-    for task, client, figure in results:
-        number = requests.get((task, client), figure.requests)
-        grouped[task, client].append(replace(figure, requests=number))
-    return dict(grouped)
+def _in_turns(pairs: Iterable[tuple[Client, Arm]], count: int) -> Iterator[Result]:
+    return (_measure(client, arm, Task.READ, count) for client, arm in pairs)
 
 
-def _starts(times: int) -> Iterator[Result]:
-    program, spec = str(BIN / "evenkeel"), str(ROOT / "specs" / "web.yaml")
-    commands = {
-        Task.HELP: [program, "--help"],
-        Task.VALIDATE: [program, "validate", spec],
-        Task.DRY_RUN: [program, "reconcile", spec, "--dry-run"],
-    }
-    environment = clients.plain_environment()
-    with TemporaryDirectory(prefix="evenkeel-starts-") as name:
-        for task, command in commands.items():
-            # The first start may have to write bytecode.
-            clients.timed(command, Path(name), environment)
-            for _ in range(times):
-                yield task, EVENKEEL, clients.timed(command, Path(name), environment)
-                empty = [sys.executable, "-c", "pass"]
-                yield task, PYTHON, clients.timed(empty, Path(name), environment)
-
-
-def _life_of_a_fleet(arm: Arm, *, az: bool) -> Iterator[Result]:
-    """Create a fleet, read it, replace lost VMs, and halve it."""
-    for client in (EVENKEEL, SDK, *([JAVASCRIPT] if _HAS_NODE else [])):
-        yield Task.CREATE, client, _create(arm, client)
-    if az:
-        clients.log_in(arm)
-        commands = clients.az_creations()
-        yield Task.CREATE, "az vm create --count", _checked(arm, "az-rg", FEW, *commands)
-    yield from _reads(arm, Task.READ, "web-rg", FEW, az=az)
-    arm.delete("web-rg", LOST)
-    command = evenkeel(arm, "web-rg", FEW, _WAIT)
-    yield Task.REPLACE, EVENKEEL, _checked(arm, "web-rg", FEW, command)
-    arm.delete("sdk-rg", LOST)
-    yield Task.REPLACE, SDK, _checked(arm, "sdk-rg", FEW, plain(arm, "fill", "sdk-rg", FEW))
-    half = FEW // 2
-    command = evenkeel(arm, "web-rg", half)
-    command += [_WAIT, "--approve", arm.approval(command)]
-    yield Task.SHRINK, EVENKEEL, _checked(arm, "web-rg", half, command)
-    yield Task.SHRINK, SDK, _checked(arm, "sdk-rg", half, plain(arm, "shrink", "sdk-rg", half))
-
-
-def _large_fleet(arm: Arm, runs: int) -> Iterator[Result]:
-    arm.run(evenkeel(arm, "big-rg", MANY, _WAIT))
-    for _ in range(runs):
-        yield from _reads(arm, Task.READ_MANY, "big-rg", MANY, az=False)
-
-
-def _at_real_speed(client: str, seed: int) -> Result:
-    with emulator(speed=1, seed=seed, traffic=True) as arm:
-        return Task.CREATE_REAL, client, _create(arm, client)
-
-
-def _create(arm: Arm, client: str) -> Figure:
-    if client == EVENKEEL:
-        return _checked(arm, "web-rg", FEW, evenkeel(arm, "web-rg", FEW, _WAIT))
-    if client == SDK:
-        return _checked(arm, "sdk-rg", FEW, plain(arm, "run", "sdk-rg", FEW))
-    return _checked(arm, "node-rg", FEW, script(arm, "run", "node-rg", FEW))
-
-
-def _reads(arm: Arm, task: Task, group: str, count: int, *, az: bool) -> Iterator[Result]:
-    yield task, EVENKEEL, arm.run(evenkeel(arm, group, count, "--detailed-exitcode"))
-    yield task, SDK, arm.run(plain(arm, "list", group, count))
-    if _HAS_NODE:
-        yield task, JAVASCRIPT, arm.run(script(arm, "list", group, count))
-    if az:
-        listing = [str(AZ), "vm", "list", "--resource-group", group, "--output", "none"]
-        yield task, "az vm list", arm.run(listing)
-        yield task, "az vm list -d", arm.run([*listing, "--show-details"])
-
-
-def _checked(arm: Arm, group: str, count: int, *commands: list[str]) -> Figure:
-    """Run commands. Raises ``RuntimeError`` unless the group has exactly ``count`` finished VMs afterwards."""
-    figure = arm.run(*commands)
-    states = list(arm.states(group).values())
+def _measure(client: Client, arm: Arm, task: Task, count: int) -> Result:
+    """Let a client do a task. Raises ``RuntimeError`` unless there are exactly ``count`` finished VMs afterwards."""
+    if task is Task.REPLACE:
+        arm.delete(LOST)
+    figure = arm.run(*client.commands(arm, task, count))
+    states = list(arm.states().values())
     if states != ["Succeeded"] * count:
-        raise RuntimeError(f"{' '.join(commands[-1])}\nexpected {count} VMs, found {states}")
-    return figure
+        raise RuntimeError(f"{client.name}, {task}: expected {count} VMs, found {states}")
+    return client, figure
 
 
-def _say(text: str) -> None:
-    print(text, file=sys.stderr, flush=True)
+def _large_fleet(clients: Sequence[Client], turns: int) -> Iterator[Result]:
+    """Recording a long list takes time, so the requests are counted on another emulator."""
+
+    def reads(times: int, *, traffic: bool) -> list[Result]:
+        with emulator(speed=60, seed=0, traffic=traffic) as arm:
+            for client in clients:
+                client.prepare(arm)
+            arm.run(*EVENKEEL.commands(arm, Task.CREATE, MANY))
+            return [
+                (client, arm.run(*client.commands(arm, Task.READ, MANY)))
+                for client in [*clients] * times
+            ]
+
+    counted = dict(reads(1, traffic=True))
+    for client, figure in reads(turns, traffic=False):
+        yield client, replace(figure, requests=counted[client].requests)
+
+
+def _starts(turns: int) -> str:
+    program, spec = str(BIN / "evenkeel"), str(ROOT / "specs" / "web.yaml")
+    commands = (
+        [program, "validate", spec],
+        [program, "reconcile", spec, "--dry-run"],
+        [sys.executable, "-c", "pass"],
+    )
+    with TemporaryDirectory(prefix="evenkeel-starts-") as name:
+        seconds = [
+            [timed(command, Path(name), plain_environment()).seconds for command in commands]
+            for _ in range(turns)
+        ]
+    validate, dry_run, python = (amount(median(one)) for one in zip(*seconds, strict=True))
+    return f"For one spec, `validate` takes {validate} s and a simulated dry run {dry_run} s; `python -c pass` takes {python} s."

@@ -3,9 +3,8 @@
     python -m benchmarks.daemon_proof reaction [N]  time from editing a spec to the first change, N times for each source
     python -m benchmarks.daemon_proof soak [MIN]    memory and open files during MIN minutes of edits
     python -m benchmarks.daemon_proof kills [N]     kills the daemon N times while it scales fleets
-    python -m benchmarks.daemon_proof pages [S]     effect of ten open status pages, measured for S seconds at a time
 
-Each prints its measurements, and exits with 1 if they miss their targets.
+Each prints its measurements, and exits with 1 if it fails.
 """
 
 from __future__ import annotations
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 from benchmarks.daemon_kills import kills
-from benchmarks.daemon_pages import pages
 from benchmarks.daemon_reaction import reaction
 from benchmarks.daemon_soak import soak
 
@@ -27,7 +25,6 @@ TESTS: dict[str, tuple[Callable[[Path, int], bool], int]] = {
     "reaction": (reaction, 5),
     "soak": (soak, 30),
     "kills": (kills, 200),
-    "pages": (pages, 20),
 }
 
 

@@ -2,10 +2,9 @@
 
 One fleet is created by real passes. The others are copies of it with other names, so that a pass finds nothing to do.
 
-    python -m benchmarks.large_region FLEETS MEMBERS SPEC_DIRECTORY [--throttle off] [--speed 1] [--state FILE]
+    python -m benchmarks.large_region FLEETS MEMBERS SPEC_DIRECTORY [--throttle off] [--speed 1]
 
-The fleets belong to a daemon on this host whose state directory is ``state``, beside SPEC_DIRECTORY. With ``--state``
-they belong to no daemon, and the region is written to that file instead of being served.
+The fleets belong to a daemon on this host whose state directory is ``state``, beside SPEC_DIRECTORY.
 """
 
 from __future__ import annotations
@@ -39,7 +38,6 @@ from providers.emulator.server import ScaledClock, Server
 from providers.emulator.services import make_emulator
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
-from providers.simulated.region_file import encode
 from providers.simulated.world.records import Resource
 from providers.simulated.world.scenario import Scenario
 
@@ -182,13 +180,9 @@ def main() -> None:
     parser.add_argument("specs", type=Path)
     parser.add_argument("--throttle", choices=["azure", "off"], default="azure")
     parser.add_argument("--speed", type=float, default=1.0)
-    parser.add_argument("--state", type=Path)
     asked = parser.parse_args()
     gc.disable()
     write_specs(asked.specs, asked.fleets, asked.members)
-    if asked.state is not None:
-        asked.state.write_text(encode(filled_region(asked.fleets, asked.members)), encoding="utf-8")
-        return
     leases = LeaseSettings("file", "run", asked.specs.parent / "state")
     region = filled_region(asked.fleets, asked.members, manager=this_controller(leases))
     settings = Settings(throttle=asked.throttle == "azure", speed=asked.speed)

@@ -1,8 +1,8 @@
 """What is compared with: a plain loop over the synchronous azure-mgmt-compute, as a typical script does it.
 
-    python benchmarks/plain_sdk.py accept|run|list|fill|shrink URL CA-FILE SUBSCRIPTION GROUP COUNT
+    python benchmarks/plain_sdk.py run|list|fill|shrink URL CA-FILE SUBSCRIPTION GROUP COUNT
 
-``accept`` creates a scale set and requests COUNT VMs; ``run`` also waits until they run; ``list`` lists the VMs with their
+``run`` creates a scale set, requests COUNT VMs and waits until they run; ``list`` lists the VMs with their
 instance views, and exits with 1 unless there are COUNT. ``fill`` lists them, requests those of the first COUNT that are
 missing, and waits; ``shrink`` lists them, deletes all but COUNT, and waits.
 """
@@ -46,21 +46,21 @@ def main() -> int:
     if verb == "shrink":
         _shrink(client, group, scale_set, int(count))
         return 0
-    _create(client, group, place, scale_set, int(count), wait=verb == "run")
+    _create(client, group, place, scale_set, int(count))
     return 0
 
 
-def _create(client: Any, group: str, place: str, scale_set: str, count: int, *, wait: bool) -> None:
+def _create(client: Any, group: str, place: str, scale_set: str, count: int) -> None:
     properties = {"orchestrationMode": "Flexible", "platformFaultDomainCount": 1}
     body = {"location": LOCATION, "zones": ["1", "2", "3"], "properties": properties}
     client.virtual_machine_scale_sets.begin_create_or_update(group, "web", body).result()
     pollers = [
         client.virtual_machines.begin_create_or_update(
-            group, f"web-{number:06d}", _vm(number, place, scale_set), polling=wait
+            group, f"web-{number:06d}", _vm(number, place, scale_set)
         )
         for number in range(1, count + 1)
     ]
-    for poller in pollers if wait else ():
+    for poller in pollers:
         poller.result()
 
 

@@ -12,7 +12,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from tempfile import mkdtemp
 
-from controller.core.acceptance.accepted_specs import AcceptedSpec, AcceptedSpecs, key_of
 from controller.core.disruption.disruption_records import DisruptionRecord, format_records
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed, Serials
@@ -21,7 +20,6 @@ from controller.core.model.snapshots import read_member
 from controller.core.plan import plan
 from controller.core.rollout.progress import Progress, State, key_of_pool
 from controller.core.rollout.versions import digest_of, version_of
-from controller.core.status.status import compute_status
 from controller.spec.values import Fleet, Placement, Pool, SizeChoice, Template, Update
 from providers.base import (
     Instance,
@@ -87,73 +85,11 @@ def plan_rollout() -> Work:
     return lambda: plan(fleet, seen, Memory(), NOW)
 
 
-def plan_pool_change() -> Work:
-    """Plan to replace a pool of 500 VMs by another one, half of which serves."""
-    return _pool_change(500, new=250)
-
-
-def plan_full_pool_change() -> Work:
-    """Plan to replace a pool of 1,000 VMs by another one, for which the scale set has no room."""
-    return _pool_change(1000, new=0)
-
-
-def _pool_change(replicas: int, new: int) -> Work:
-    fleet = a_fleet("web", replicas)
-    (pool,) = fleet.pools
-    fleet = replace(
-        fleet, pools=(replace(pool, name="blue", replicas=0), replace(pool, name="green"))
-    )
-    seen = observed_fleet(fleet, replicas + new)
-    members = (
-        replace(one, pool="blue" if n < replicas else "green") for n, one in enumerate(seen.members)
-    )
-    seen = replace(seen, members=tuple(members))
-    return lambda: plan(fleet, seen, Memory(), NOW)
-
-
-def plan_10000_vms() -> Work:
-    """Plan ten fleets of 1,000 VMs without changes."""
-    fleets = [a_fleet(f"fleet{number}", 1000) for number in range(10)]
-    seen = [observed_fleet(fleet, 1000) for fleet in fleets]
-    return lambda: [plan(f, o, Memory(), NOW) for f, o in zip(fleets, seen, strict=True)]
-
-
 def plan_1000_fleets() -> Work:
     """Plan 1,000 fleets of 100 VMs without changes."""
     fleets = [a_fleet(f"fleet{number}", 100) for number in range(1000)]
     seen = [observed_fleet(fleet, 100) for fleet in fleets]
     return lambda: [plan(f, o, Memory(), NOW) for f, o in zip(fleets, seen, strict=True)]
-
-
-def render_50_fleets() -> Work:
-    """Render the status page for 50 fleets of 100 VMs."""
-    # The web server takes 35 MiB, which must not count for the other workloads.
-    from controller.engine.daemon.state_store import StateStore
-    from controller.engine.pass_report import PassReport
-    from controller.web.pages import Pages
-
-    store = StateStore(NOW)
-    specs, reports = [], {}
-    for number in range(50):
-        fleet = a_fleet(f"fleet{number:02d}", 100)
-        seen = observed_fleet(fleet, 100)
-        decided = plan(fleet, seen, Memory(), NOW)
-        status = compute_status(fleet, seen, decided)
-        spec = AcceptedSpec(key_of(fleet), fleet.name, "specs", fleet, None, "git:0", NOW)
-        specs.append(spec)
-        reports[spec.key] = PassReport(
-            fleet.name, 1, NOW, 60, observed=seen, plan=decided, status=status
-        )
-    store.set_accepted_specs(AcceptedSpecs(tuple(specs)))
-    for key, report in reports.items():
-        store.update_fleet(key, report=report, last_plan_report=report, passes=1)
-    pages, view = Pages(), store.view()
-    pages.index(view, NOW)
-    # New reports, so that no cached picture can be used.
-    for key, report in reports.items():
-        fresh = replace(report, number=2)
-        store.update_fleet(key, report=fresh, last_plan_report=fresh, passes=2)
-    return lambda: pages.index(store.view(), NOW)
 
 
 def validate_500_specs() -> Work:

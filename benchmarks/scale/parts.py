@@ -1,50 +1,34 @@
-"""Runs parts of the benchmark in other processes. These cannot import a function from ``__main__``."""
+"""The parts of the benchmark. Other processes run them, and cannot import a function from ``__main__``."""
 
 from __future__ import annotations
 
 import sys
 import time
-import traceback
-from concurrent.futures import ProcessPoolExecutor
-from concurrent.futures.process import BrokenProcessPool
-from contextlib import ExitStack
 from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from benchmarks.scale.table import Row, Size, failed_row
+from benchmarks.page import machine, table
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from benchmarks.scale.table import Size
+
+PARTS = ("requests", "takeover", "process", "replicas", "dry_run")
+"""The modules that measure. Each has a block of that name on the page."""
+
+_WITH_THREE_DAEMONS = ("takeover", "replicas")
+_IN_VIRTUAL_TIME = ("requests", "takeover")
 
 
-def measure(part: str, size: Size) -> list[Row]:
-    """Run one part, and report its progress."""
+def measure(part: str, size: Size) -> str:
+    """Run one part, report its progress, and return its table."""
     rows, started = [], time.monotonic()
-    try:
-        with TemporaryDirectory(prefix="evenkeel-scale-") as directory:
-            for row in import_module(f"benchmarks.scale.{part}").measure(size, Path(directory)):
-                rows.append(row)
-                seconds = time.monotonic() - started
-                print(f"{part} after {seconds:.0f} s: {row.what}: {row.text}", file=sys.stderr)
-    except (Exception, SystemExit):  # noqa: BLE001 -- the rows of a long run must not be lost
-        traceback.print_exc()
-        rows.append(failed_row(part))
-    return rows
-
-
-def side_by_side(parts: Sequence[str], size: Size) -> dict[str, list[Row]]:
-    """Run each part in a process of its own, and return their rows."""
-    found = {}
-    with ExitStack() as pools:
-        running = {
-            part: pools.enter_context(ProcessPoolExecutor(1)).submit(measure, part, size)
-            for part in parts
-        }
-        for part, result in running.items():
-            try:
-                found[part] = result.result()
-            except BrokenProcessPool:
-                found[part] = [failed_row(part)]
-    return found
+    size = size.for_three if part in _WITH_THREE_DAEMONS else size
+    with TemporaryDirectory(prefix="evenkeel-scale-") as directory:
+        for row in import_module(f"benchmarks.scale.{part}").measure(size, Path(directory)):
+            rows.append(row.cells)
+            seconds = time.monotonic() - started
+            print(f"{part} after {seconds:.0f} s", *row.cells, sep=": ", file=sys.stderr)
+    setting = "virtual time" if part in _IN_VIRTUAL_TIME else machine()
+    return table((f"{size}; {setting}", "measured"), rows)

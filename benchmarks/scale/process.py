@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING
 from benchmarks.large_region import fleet_name, serving, spec_text
 from benchmarks.running_daemon import SUBSCRIPTION, RunningDaemon, wait_for
 from benchmarks.scale import readers
-from benchmarks.scale.readers import METHOD
 from benchmarks.scale.table import Row
 
 if TYPE_CHECKING:
@@ -69,11 +68,9 @@ def _wait_for_first_passes(daemon: RunningDaemon, size: Size) -> None:
 def _start(daemon: RunningDaemon, size: Size) -> Iterator[Row]:
     started = time.monotonic()
     daemon.start()
-    with readers.probing(daemon) as waits:
-        wait_for(daemon.readiness, 300, daemon.output)
-        yield Row("start → ready", time.monotonic() - started, "s", 10, METHOD)
-        _wait_for_first_passes(daemon, size)
-    yield Row("longest wait of /livez during the start", max(waits), "s", None, METHOD)
+    wait_for(daemon.readiness, 300, daemon.output)
+    yield Row("start → ready", time.monotonic() - started)
+    _wait_for_first_passes(daemon, size)
 
 
 def _rest(daemon: RunningDaemon) -> Iterator[Row]:
@@ -81,36 +78,18 @@ def _rest(daemon: RunningDaemon) -> Iterator[Row]:
     used = _cpu_seconds(daemon.pid)
     time.sleep(REST_SECONDS)
     share = 100 * (_cpu_seconds(daemon.pid) - used) / REST_SECONDS
-    yield Row("CPU at rest", share, "% of a core", 5, METHOD)
-    yield Row("memory at rest", readers.memory(daemon, "VmRSS"), "MiB", 300, METHOD)
+    yield Row("CPU at rest", share, "% of a core")
+    yield Row("memory at rest", readers.memory(daemon, "VmRSS"), "MiB")
 
 
 def _in_use(daemon: RunningDaemon, url: str, size: Size, specs: Path) -> Iterator[Row]:
-    edit = partial(_scale_out, specs, members=size.members)
+    # Unlike a higher count alone, this could be a part of a larger edit, so the daemon waits longer for the rest.
+    edit = partial(_scale_out, specs, members=size.members, more="  tags: {team: platform}\n")
     with readers.probing(daemon) as waits:
         yield from readers.rows(daemon, size)
-        seconds = _seconds_to_change(daemon, url, range(3), edit)
-        yield Row("replicas raised in a plain directory → first change", seconds, "s", 2, METHOD)
-        # Such an edit could be a part of a larger one, so the directory must stay the same for longer.
-        other = partial(edit, more="  tags: {team: platform}\n")
-        seconds = _seconds_to_change(daemon, url, range(3, 6), other)
-        yield Row("other edit in a plain directory → first change", seconds, "s", 2, METHOD)
-    yield Row("longest wait of /livez", max(waits), "s", 0.2, METHOD)
-    peak = readers.memory(daemon, "VmHWM")
-    yield Row("memory, peak with pages and lists", peak, "MiB", 400, METHOD)
-
-
-def _restart(daemon: RunningDaemon, url: str, size: Size, specs: Path) -> Iterator[Row]:
-    # After a clean shutdown, the next daemon would spend minutes on writing its record to each scale set.
-    daemon.stop(signal.SIGKILL)
-    fleet = fleet_name(size.fleets - 1)
-    _scale_out(specs, fleet, size.members)
-    before, started = _serials(url, fleet), time.monotonic()
-    daemon.start()
-    wait_for(lambda: _serials(url, fleet) != before, 120, daemon.output)
-    yield Row("spec edited while down → first change", time.monotonic() - started, "s", 10, METHOD)
-    wait_for(daemon.readiness, 120, daemon.output)
-    yield Row("restart with saved specs → ready", time.monotonic() - started, "s", 10, METHOD)
+        yield Row("file edited → first change", _seconds_to_change(daemon, url, range(3), edit))
+    yield Row("`/livez`, longest wait", max(waits))
+    yield Row("peak memory", readers.memory(daemon, "VmHWM"), "MiB")
 
 
 def _commit_row(daemon: RunningDaemon, url: str, size: Size, specs: Path) -> Row:
@@ -122,14 +101,15 @@ def _commit_row(daemon: RunningDaemon, url: str, size: Size, specs: Path) -> Row
         _scale_out(specs, fleet, size.members)
         git("commit", "--all", "--message", fleet)
 
+    # After a clean shutdown, the next daemon would spend minutes on writing its record to each scale set.
     daemon.stop(signal.SIGKILL)
     git("init")
     git("add", ".")
     git("commit", "--message", "all")
     daemon.start()
     _wait_for_first_passes(daemon, size)
-    seconds = _seconds_to_change(daemon, url, range(6, 9), commit)
-    return Row("one spec committed to git → first change", seconds, "s", 2, METHOD)
+    seconds = _seconds_to_change(daemon, url, range(3, 6), commit)
+    return Row("Git commit → first change", seconds)
 
 
 def measure(size: Size, directory: Path) -> Iterator[Row]:
@@ -142,7 +122,6 @@ def measure(size: Size, directory: Path) -> Iterator[Row]:
             yield from _start(daemon, size)
             yield from _rest(daemon)
             yield from _in_use(daemon, url, size, specs)
-            yield from _restart(daemon, url, size, specs)
             yield _commit_row(daemon, url, size, specs)
         finally:
             daemon.stop(signal.SIGKILL)

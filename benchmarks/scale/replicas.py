@@ -1,4 +1,4 @@
-"""Three daemon processes share three times as many fleets with a tenth of the VMs, and one is asked for all of them."""
+"""Three daemon processes share the fleets, and one is asked for all of them."""
 
 from __future__ import annotations
 
@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING
 from benchmarks.large_region import serving
 from benchmarks.running_daemon import RunningDaemon, wait_for
 from benchmarks.scale import readers
-from benchmarks.scale.table import Row, Size
+from benchmarks.scale.table import Row
 from tests.harness.fakes.azurite import KEY, running_azurite
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-METHOD = "daemon processes, real time"
+    from benchmarks.scale.table import Size
+
 REPEATS = 5
 
 
@@ -45,22 +46,11 @@ def _seconds(daemon: RunningDaemon, path: str) -> float:
     return time.monotonic() - start
 
 
-def _rows(daemon: RunningDaemon, size: Size) -> Iterator[Row]:
-    title = f"{size.fleets:,} fleets of {size.members} on 3 daemons: list of all fleets through one"
-    for what, path in ((title, "/api/v1/fleets"), ("… status page", "/")):
-        yield Row(what, median(_seconds(daemon, path) for _ in range(REPEATS)), "s", 1, METHOD)
-    seconds = median(readers.get(daemon, "fleets", size.fleets)[1] for _ in range(REPEATS))
-    yield Row("… get fleets", seconds, "s", None, METHOD)
-    _, seconds = readers.get(daemon, "instances", size.fleets * size.members)
-    yield Row("… get instances, all pages", seconds, "s", None, METHOD)
-
-
 def measure(size: Size, directory: Path) -> Iterator[Row]:
     """Run the daemons against Azurite and an emulator without limits, and measure once they have divided the fleets."""
-    shared = Size(3 * size.fleets, max(2, size.members // 10))
     with ExitStack() as running:
         leases = running.enter_context(running_azurite(directory)).container("leases")
-        region = serving(shared.fleets, shared.members, directory / "specs", "--throttle", "off")
+        region = serving(size.fleets, size.members, directory / "specs", "--throttle", "off")
         args = ["specs", "--provider", "azure", "--arm-url", running.enter_context(region)]
         daemons = []
         for name in ("a", "b", "c"):
@@ -71,5 +61,6 @@ def measure(size: Size, directory: Path) -> Iterator[Row]:
             running.callback(daemon.stop, signal.SIGKILL)
             daemon.start()
             daemons.append(daemon)
-        wait_for(lambda: _are_shared(daemons), 300 + shared.fleets / 2, daemons[0].output)
-        yield from _rows(daemons[0], shared)
+        wait_for(lambda: _are_shared(daemons), 300 + size.fleets / 2, daemons[0].output)
+        for what, path in (("list of all fleets", "/api/v1/fleets"), ("status page", "/")):
+            yield Row(what, median(_seconds(daemons[0], path) for _ in range(REPEATS)))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from benchmarks.large_region import fleet_name
 from benchmarks.scale.table import Row
-from benchmarks.scale.virtual_azure import METHOD, VirtualAzure
+from benchmarks.scale.virtual_azure import VirtualAzure
 from controller.core.model.manager import DELIVERY_TIME
 
 if TYPE_CHECKING:
@@ -36,17 +36,17 @@ async def _rows(azure: VirtualAzure, size: Size) -> AsyncIterator[Row]:
     names = [fleet_name(number) for number in range(size.fleets)]
     daemon = azure.start()
     seconds = await azure.until(lambda: daemon.count_observed() == size.fleets)
-    yield Row("start → all fleets observed", seconds, "s", 120, METHOD)
+    yield Row("start → all fleets observed", seconds)
 
     observed_at = azure.clock.elapsed
     await azure.clock.sleep(60)
     waits = await seconds_to_replacements(azure, names[2 : -3 : max(1, size.fleets // LOSSES)])
-    yield Row("lost VM → replacement requested, median", statistics.median(waits), "s", 120, METHOD)
-    yield Row("lost VM → replacement requested, last", max(waits), "s", 180, METHOD)
+    yield Row("lost VM → replacement requested, median", statistics.median(waits))
+    yield Row("lost VM → replacement requested, worst", max(waits))
 
     azure.request_replacement(names[1])
     seconds = await azure.seconds_to_change(names[1])
-    yield Row("`evenkeel replace` on an idle fleet → first change", seconds, "s", 60, METHOD)
+    yield Row("`evenkeel replace` → first change", seconds)
 
     # A new process waits for a spec that was recorded in the last five minutes, so one fleet is left out here.
     await azure.clock.sleep(
@@ -57,14 +57,14 @@ async def _rows(azure: VirtualAzure, size: Size) -> AsyncIterator[Row]:
     await azure.clock.sleep(20)
     azure.edit(names[-1:], size.members + 1)
     seconds = await azure.seconds_to_change(names[-1])
-    yield Row("edit after a commit to all fleets → first change", seconds, "s", 10, METHOD)
+    yield Row("edit after a commit to all fleets → first change", seconds)
 
     await daemon.stop()
     azure.edit(names[-2:-1], size.members + 1)
     azure.start()
     seconds = await azure.seconds_to_creation(names[-2])
-    yield Row("spec edited while down → VM requested", seconds, "s", 10, METHOD)
-    yield Row("answers with status 429", azure.requests["throttled"], "", 0, METHOD)
+    yield Row("spec edited while down → VM requested", seconds)
+    yield Row("answers with status 429", azure.requests["throttled"], "")
 
 
 def measure(size: Size, directory: Path) -> Iterable[Row]:

@@ -50,7 +50,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-METHOD = "emulator, virtual time"
 LATENCY_SECONDS = 0.2
 GRAPH_LAG_SECONDS = 60.0
 """The age of the answers of Resource Graph: the longest that the documentation of scale sets names."""
@@ -88,6 +87,7 @@ class VirtualAzure:
         self.latency, self.graph_lag = LATENCY_SECONDS, GRAPH_LAG_SECONDS
         self.many_fleets = MANY_FLEETS
         self._counts: dict[bytes, list[tuple[float, int, Reply]]] = {}
+        self._loss_times: dict[int, float] = {}
         self._daemons: list[VirtualDaemon] = []
 
     def run(self, story: Callable[[VirtualAzure], Awaitable[T]]) -> T:
@@ -97,11 +97,15 @@ class VirtualAzure:
             try:
                 return await story(self)
             finally:
-                for daemon in self._daemons:
-                    daemon.kill()
-                await asyncio.gather(*(one.stop() for one in self._daemons))
+                await self.stop()
 
         return run_in_time_of(self.region.clock, whole())
+
+    async def stop(self) -> None:
+        """Stop all daemons, without their last requests."""
+        for daemon in self._daemons:
+            daemon.kill()
+        await asyncio.gather(*(one.stop() for one in self._daemons))
 
     def start(self, state: str = "state", **settings: Any) -> VirtualDaemon:
         """Start a daemon with this state directory."""
@@ -123,6 +127,7 @@ class VirtualAzure:
         ref = next(one.ref for one in world.sets.values() if one.ref.name == fleet)
         world.vms.drop(world.vms.members(ref)[0])
         world.changes += 1
+        self._loss_times[world.changes] = self.clock.elapsed
 
     def tag(self, fleet: str, name: str, value: str) -> None:
         """Write a tag to the scale set of a fleet, as a command does."""
@@ -182,7 +187,8 @@ class VirtualAzure:
             except ArmError as refusal:
                 return Reply(refusal.status, refusal.body())
         elif (reply := send_to_emulator(self.emulator, sent)).status == 200:
-            earlier.append((now, world.changes, reply))
+            # The lag counts from the change, if its time is known, and not from the first question about it.
+            earlier.append((self._loss_times.get(world.changes, now), world.changes, reply))
         else:
             return reply
         old = [reply for at, _, reply in earlier if at <= now - self.graph_lag]

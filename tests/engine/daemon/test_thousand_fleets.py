@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from benchmarks.large_region import fleet_name
-from benchmarks.scale.__main__ import PAGE, PARTS
-from benchmarks.scale.table import MARKER, Row, Size, failed_row, markdown, with_table
+from benchmarks.scale.table import Size
 from benchmarks.scale.virtual_azure import VirtualAzure
 from controller.core.model.tags import MANAGER
 from controller.core.requeue.schedule import Urgency
@@ -224,24 +223,3 @@ def test_work_of_queue_does_not_grow() -> None:
         return calls[0]
 
     assert asyncio.run(calls_with(1000)) == asyncio.run(calls_with(10))
-
-
-def test_table_marks_missed_goals() -> None:
-    """The table of the benchmark shows each value with its goal, and which goals are missed."""
-    rows = [Row("a", 0.25, "s", 1, "x"), Row("b", 1200, "s", 120, "y")]
-    assert markdown({"one": rows}).splitlines()[2:] == [
-        "| `one` | a    | 0.25 s   | ≤ 1 s            |",
-        "| `one` | b    | 1,200 s  | ≤ 120 s (missed) |",
-    ]
-
-
-def test_table_is_written_by_parts() -> None:
-    """A run of some parts replaces only their rows in the page of the benchmarks, and a whole run replaces all."""
-    page, old, new = PAGE.read_text(encoding="utf-8"), Row("old", 1, "s", 2, ""), failed_row("x")
-    whole = with_table(page, "First.", dict.fromkeys(PARTS, (old,)), PARTS)
-    before, table, after = with_table(whole, "Second.", {PARTS[1]: [new]}, PARTS).split(MARKER)
-    assert [before, after] == page.split(MARKER)[::2]
-    assert table.startswith(f"\nFirst.\nA later run of `{PARTS[1]}`: Second.\n\n| part |")
-    assert ["missed" in line for line in table.splitlines()[6:]] == [
-        part == PARTS[1] for part in PARTS
-    ]
