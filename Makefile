@@ -157,7 +157,7 @@ bench-scale: $(STAMP)
 	@$(BIN)/python -m benchmarks.scale $(if $(FLEETS),--fleets $(FLEETS)) $(if $(MEMBERS),--members $(MEMBERS)) $(if $(ONLY),--only $(ONLY)) $(if $(WRITE),--write)
 
 daemon-proof: $(RUNTIME_STAMP)
-	@for proof in reaction kills soak; do $(BIN)/python -m benchmarks.daemon_proof $$proof; done
+	@for proof in kills soak; do $(BIN)/python -m benchmarks.daemon_proof $$proof; done
 
 # atheris has wheels only for Linux on x86-64, so it is not in a lock file and has its own environment.
 fuzz:

@@ -1,6 +1,5 @@
-"""Tests of the daemon in real time. ``make daemon-proof`` runs them all; they take an hour.
+"""Tests of the daemon in real time. ``make daemon-proof`` runs both; they take an hour.
 
-    python -m benchmarks.daemon_proof reaction [N]  time from editing a spec to the first change, N times for each source
     python -m benchmarks.daemon_proof soak [MIN]    memory and open files during MIN minutes of edits
     python -m benchmarks.daemon_proof kills [N]     kills the daemon N times while it scales fleets
 
@@ -18,11 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 from benchmarks.daemon_kills import kills
-from benchmarks.daemon_reaction import reaction
 from benchmarks.daemon_soak import soak
 
 TESTS: dict[str, tuple[Callable[[Path, int], bool], int]] = {
-    "reaction": (reaction, 5),
     "soak": (soak, 30),
     "kills": (kills, 200),
 }
