@@ -30,7 +30,7 @@ _SHOW = """text => { const page = new DOMParser().parseFromString(text, 'text/ht
     document.body.replaceWith(page.body) }"""
 _EXAMINED_ELSEWHERE = {"index", "instance", "fleet"}
 """Pages on which ``make test`` runs axe-core in ``test_in_browser.py``."""
-_CUT_OFF = """table => [...table.querySelectorAll('tbody th, tbody td')].filter(cell =>
+_CUT_OFF = """table => [...table.querySelectorAll('tbody th, tbody td:not(.blank)')].filter(cell =>
     cell.getBoundingClientRect().right > table.parentElement.getBoundingClientRect().right + 1
     || cell.scrollWidth > cell.clientWidth + 1 || !cell.checkVisibility()).map(cell => cell.textContent)"""
 
@@ -117,7 +117,7 @@ async def visit_all(page: Page, url: str, seen: Seen) -> None:
     await examine(page, "index", seen)
     await hold_and_scale(page, url, seen)
     await page.goto(f"{url}/fleets/web")
-    await page.get_by_role("heading", name="Deleted VMs").wait_for()
+    await page.locator("#deleted summary").wait_for()
     await page.locator("tr[data-text^='web-000002']").wait_for(state="detached")
     await examine(page, "fleet", seen)
     for name, path in (("deleted", "web/web-000002"), ("missing", "wbe")):
