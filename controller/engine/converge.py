@@ -291,9 +291,15 @@ def _wait_seconds(report: PassReport, polling: Polling, suggested: float | None)
     if report.only_tags_updated:
         return settled_seconds(suggested)
     in_progress = (report.changed or report.in_flight) and report.verdict is not Verdict.THROTTLED
-    if not in_progress:
+    if not in_progress or (report.is_timed and _knows_its_times(report)):
         return report.next_pass_seconds
     return min(report.next_pass_seconds, polling.wait_seconds(suggested))
+
+
+def _knows_its_times(report: PassReport) -> bool:
+    """Whether the fleet has shown how long its present work takes. Until then, Azure's suggestion is all there is."""
+    running = [wait for wait in report.memory.waits if wait.since]
+    return bool(running) and all(wait.usual is not None for wait in running)
 
 
 def _first_read(fleet: Fleet) -> Read:

@@ -68,6 +68,7 @@ class PassReport:
     ``deletions`` are the events of the latest deleted VMs, and ``new_deletions`` those to report now.
     ``decisions`` explain the counts that this pass has decided, by pool name. ``warnings`` are the early warnings in
     the notes of ``plan`` and the conditions of ``status``. ``fallbacks`` are those that this process has not reported before.
+    ``is_timed``: an answer is due after ``next_pass_seconds``, so the next pass should come neither sooner nor later.
     """
 
     fleet: str
@@ -89,6 +90,7 @@ class PassReport:
     decisions: Mapping[str, Decision] = field(default_factory=dict)
     warnings: tuple[Finding, ...] = ()
     fallbacks: tuple[str, ...] = ()
+    is_timed: bool = False
     memo: Memo = field(default_factory=Memo, init=False, repr=False, compare=False)
 
     @property

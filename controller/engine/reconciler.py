@@ -39,6 +39,7 @@ from controller.engine.pass_errors import AFTER_FAILURE_SECONDS, attempt, thrott
 from controller.engine.pass_history import record_pass
 from controller.engine.pass_notes import read_warnings, with_fallbacks, with_prices, with_warnings
 from controller.engine.pass_report import PassReport
+from controller.engine.pass_timing import with_due_answer
 from controller.engine.services import NO_SERVICES, Services
 from providers.moved import forward
 
@@ -263,7 +264,7 @@ async def _execute(work: ExecutionContext, report: PassReport) -> PassReport:
     """Have the guard check the plan, send its changes, and add their outcomes to the report."""
     executed = await execute(work, report.memory)
     waits = throttled_waits(executed.outcomes, work.clock)
-    return replace(
+    report = replace(
         report,
         ended_at=work.clock.now,
         next_pass_seconds=max((report.next_pass_seconds, *waits)),
@@ -271,6 +272,7 @@ async def _execute(work: ExecutionContext, report: PassReport) -> PassReport:
         outcomes=executed.outcomes,
         violations=executed.violations,
     )
+    return with_due_answer(report, work.plan)
 
 
 async def reconcile_once(  # noqa: PLR0913 -- optional parameters are keywords

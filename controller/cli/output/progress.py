@@ -20,6 +20,7 @@ from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
+from controller.core.rollout.rollout_notes import describe_end
 from controller.engine.execute.outcome import Verb
 from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -138,7 +139,12 @@ def fleet_progress(report: PassReport, fleet: Fleet) -> FleetProgress:
 
 
 def activity(report: PassReport, plan: Plan, fleet: Fleet) -> str:
-    """Describe what a pass has started, what is in progress, and what prevents the rest."""
+    """Describe what a pass has started, what is in progress, what prevents the rest, and when rollouts will end."""
+    end = describe_end(plan.rollouts, report.ended_at)
+    return "; ".join(filter(None, (_activity(report, plan, fleet), end)))
+
+
+def _activity(report: PassReport, plan: Plan, fleet: Fleet) -> str:
     parts = _in_progress(report, plan)
     refused = [outcome.error.code for outcome in report.outcomes if outcome.error is not None]
     if refused:

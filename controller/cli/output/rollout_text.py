@@ -18,7 +18,7 @@ from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.suggestions import suggest
 from controller.core.rollout import advance
 from controller.core.rollout.progress import Pause
-from controller.core.rollout.rollout_notes import image_notes, way_out
+from controller.core.rollout.rollout_notes import describe_end, image_notes, way_out
 from controller.formats.text import time_text
 from controller.formats.views import cost as costs
 from controller.formats.views.phrases import place_of
@@ -108,6 +108,7 @@ def _pool_lines(found: RolloutStatus, one: PoolRollout, screen: Screen) -> Itera
     head.append(f"template {first} -> {second}" if is_edited else f"template {one.target}")
     if (one.outdated or one.proving) and one.state in {"Rolling", "Paused"}:
         head.append(f"step {one.step} of {one.steps}")
+    head += filter(None, [describe_end([one], found.context.now)])
     yield screen.flow(head, "    ", first="  ")
     words = "on the earlier template" if one.is_rolled_back else f"up to date, {one.failed} failed"
     bar = progress_bar(one.updated, one.desired or int(one.state == "Waiting"))
@@ -253,6 +254,7 @@ def _pool_entry(one: PoolRollout) -> Json:
         "desired": one.desired,
         "waits": one.waits,
         "until": time_text(one.until) if one.until else None,
+        "expectedEnd": time_text(one.expected_end) if one.expected_end else None,
     }
 
 

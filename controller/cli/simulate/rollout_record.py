@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.cli.output.columns import pad
 from controller.cli.output.plan_text import cost_lines
 from controller.cli.output.rollout_text import progress_bar
+from controller.cli.simulate.rollout_bound import rollout_bound
 from controller.core.model import cost_meter
 from controller.core.model.phrases import counted
 from controller.core.model.reasons import Prevented
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.cli.output.screen import Screen
+    from controller.core.disruption.bound import RegionTimes
     from controller.core.model.disruptions import PoolRollout
     from controller.core.model.steps import Plan
     from controller.engine.pass_report import PassReport
@@ -46,7 +48,10 @@ class Moment:
 
 @dataclass(slots=True)
 class RolloutRecord:
-    """The course of the rollout of one fleet, as its passes have observed it."""
+    """The course of the rollout of one fleet, as its passes have observed it.
+
+    With the ``times`` of the region, the first pass gives the ``bound``: the seconds that the rollout needs at least.
+    """
 
     fleet: Fleet
     start: datetime
@@ -59,6 +64,8 @@ class RolloutRecord:
     updated_in_place: set[str] = field(default_factory=set)
     last: PassReport | None = None
     spending: cost_meter.Spending | None = None
+    times: RegionTimes | None = None
+    bound: int | None = None
     _shown: dict[str, tuple[object, ...]] = field(default_factory=dict)
 
     def add(self, report: PassReport) -> None:
@@ -68,6 +75,8 @@ class RolloutRecord:
             return
         seconds = round((report.ended_at - self.start).total_seconds())
         self.last = report
+        if before is None and self.times and report.observed:
+            self.bound = round(rollout_bound(self.fleet, report.observed, plan, self.times)) or None
         self.spending = cost_meter.after_pass(self.spending, plan.cost)
         # The passes that only confirm the end of a rollout do not count.
         if (
@@ -145,6 +154,9 @@ class RolloutRecord:
             "    ",
             first="  ",
         )
+        if self.bound and self.result == "Done":
+            words = f"With average times, the budget allows {human_duration(self.bound)}; this took {self.seconds / self.bound:.2f} times as long."
+            yield screen.wrap(words, "    ", first="  ")
         yield f"  Lowest number of serving VMs: {min(self.serving, default=0)} of {self.fleet.count}. Highest number of VMs: {self.most}."
         if self.spending:
             sentences = costs.spending_sentences(self.spending, is_change=True)
@@ -163,6 +175,7 @@ class RolloutRecord:
             "mismatch": self.mismatch or None,
             "start": time_text(self.start),
             "seconds": self.seconds,
+            "boundSeconds": self.bound,
             "lowestServing": min(self.serving, default=0),
             "highestTotal": self.most,
             "created": len(self.created),

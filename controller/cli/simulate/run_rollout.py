@@ -12,6 +12,7 @@ from controller.cli.handlers.load_specs import load_specs, select_fleets
 from controller.cli.handlers.removed_specs import fleets_in
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import Paint
+from controller.cli.simulate.rollout_bound import region_times
 from controller.cli.simulate.rollout_record import RolloutRecord
 from controller.cli.simulate.run_simulation import SECONDS_PER_HOUR, services_of, settings_of
 from controller.cli.simulate.running_fleets import (
@@ -186,8 +187,9 @@ async def _roll_out(
             composition.region.add(*_faults(before, fleet, planned.plan))
         return inner
 
+    startup = composition.region.scenario.startup if composition.region else 0.0
     record, skipping = (
-        RolloutRecord(after, clock.now),
+        RolloutRecord(after, clock.now, times=None if fails else region_times(startup)),
         _SkippingClock(clock, clock.elapsed + hours * SECONDS_PER_HOUR),
     )
 

@@ -114,12 +114,12 @@ class DisruptionRecord:
             self.key if self.key.isdecimal() else f"{self.key}:",
             letter.upper() if self.waits else letter,
             f"/{action}{self.sent or ''}" if action else "",
-            f"@{tag_values.format_time(self.drained_at)}"
+            f"@{tag_values.format_start(self.drained_at)}"
             if self.drained_at
             else "-" * self.restoring,
             "~" * (self.is_provisional and self.drained_at is not None),
             "!" * self.stays_drained,
-            f"+{tag_values.format_time(self.acted_at)}" if self.acted_at else "",
+            f"+{tag_values.format_start(self.acted_at)}" if self.acted_at else "",
         )
         return "".join(parts)
 
@@ -238,12 +238,17 @@ def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
 
 
 def _read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
-    now = observed.observed_at
+
+    def known(subject: str, moment: datetime | None) -> datetime | None:
+        return tag_values.not_later(
+            tag_values.exact(observed, subject, moment), observed.observed_at
+        )
+
     stored = tuple(
         replace(
             record,
-            drained_at=tag_values.not_later(record.drained_at, now),
-            acted_at=tag_values.not_later(record.acted_at, now),
+            drained_at=known(f"{record.key}@", record.drained_at),
+            acted_at=known(f"{record.key}/{record.action}", record.acted_at),
         )
         for record in parse_records(tag_values.read(observed, LEAVING))
     )

@@ -131,7 +131,7 @@ def _after_traffic(
     is_late = context.now >= deadline and not (drain.waits or must_close)
     is_over = is_late or _was_down(context, one)
     if drain.hooks:
-        identity = f"{member.name}-{tag_values.format_time(started)}"
+        identity = f"{member.name}-{tag_values.format_start(started)}"
         calls = tuple(
             _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
             for hook in drain.hooks

@@ -19,6 +19,7 @@ from controller.core.disruption.operations_record import (
     read_operations,
     tag_value,
 )
+from controller.core.disruption.order import has_several_places
 from controller.core.lifecycle import tag_copies
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -60,9 +61,12 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         None, (_in_progress(context, one, record) for one, record in requested.values())
     )
     untagged = _untagged_outside_service(context)
-    remaining_budget, passed = fleet_budget(context.fleet).total, len(untagged)
+    remaining_budget, beyond = (
+        fleet_budget(context.fleet).total,
+        _beyond_the_list(context, untagged),
+    )
     hindered = sum(bool(tag_copies.obstacle(context, vm, {NEEDS: ""})) for vm in untagged)
-    for member, operation in _next_operations(context):
+    for member, operation in _in_turn(context):
         if member.name in requested:
             continue
         found = maintenance.unless_broken(
@@ -75,12 +79,29 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
         elif not has_begun and hindered > MAX_PASSED:
             found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
-        elif not has_begun and (remaining_budget <= 0 or passed > MAX_PASSED):
+        elif not has_begun and (remaining_budget <= 0 or member.name in beyond):
             found = found.hindered(_LATER, Effect.DELAYS)
-        remaining_budget -= obstacle is None
+        remaining_budget -= obstacle is None and (has_begun or member.name not in beyond)
         hindered += obstacle is not None
-        passed += 1
         yield found
+
+
+def _in_turn(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
+    """Return the VMs in the order in which they get their next operation. With several at a time, one domain follows the other."""
+    if not has_several_places(context.fleet):
+        return _next_operations(context)
+    position, domain_of = context.fleet.operations.index, context.topology.domain_of
+    return sorted(_next_operations(context), key=lambda its: (position(its[1]), domain_of(its[0])))
+
+
+def _beyond_the_list(context: PlanningContext, outside: Sequence[Member]) -> set[str]:
+    """Return the VMs that must wait, because the scale set could not list all with a lower number whose own tags say nothing."""
+    passed, found = len(outside), set()
+    for member, operation in _next_operations(context):
+        if passed > MAX_PASSED:
+            found.add(member.name)
+        passed += key_of_operation(operation) not in needs_of(member)
+    return found
 
 
 def _untagged_outside_service(context: PlanningContext) -> list[Member]:

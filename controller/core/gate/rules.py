@@ -232,6 +232,11 @@ def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return Blocked(Prevented.QUORUM, words)
 
 
+def _with_its_round(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A batch deletion holds up all other work, so it waits some seconds for the work that is about to be possible."""
+    return ledger.try_round(proposal.member) if proposal.deletes else None
+
+
 _SHRINKING = Kind.SCALE_IN | Kind.POOL_REMOVAL
 
 RULES = (
@@ -258,5 +263,6 @@ RULES = (
     Rule(_one_voter, Kind.DISRUPTION),
     Rule(_one_domain, Kind.DISRUPTION),
     Rule(_scale_in_first, Kind.DISRUPTION),
+    Rule(_with_its_round, Kind.DISRUPTION),
 )
 """The plan shows the first objection."""

@@ -11,7 +11,7 @@ from controller.core.disruption import marking, promised_places
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
-from controller.core.gate import successor
+from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
 from controller.core.model.reasons import REPAIRS, Prevented, Reason
@@ -70,6 +70,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_place=partial(promised_places.obstacle, context),
+        try_round=partial(rounds.obstacle, context),
         try_successor=lambda name, leaving: successor.obstacle(
             context, find_candidates(context)[name], leaving
         ),

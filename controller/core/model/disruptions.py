@@ -93,6 +93,7 @@ class PoolRollout:
         changes: What the edit changes, such as ``image.version 1.2 -> 1.3``; empty if the earlier template is unknown.
         image_version: The version that new VMs get in place of ``latest``.
         fleet: The label of the pool's fleet.
+        expected_end: When it will probably end; None if that is unknown.
     """
 
     pool: str
@@ -115,6 +116,7 @@ class PoolRollout:
     changes: tuple[str, ...] = ()
     image_version: str = ""
     fleet: str = ""
+    expected_end: datetime | None = None
 
     @property
     def is_rolled_back(self) -> bool:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from controller.core.model.metric_samples import Series
     from controller.core.model.reasons import Blocked, Prevented
     from controller.core.model.spot_notices import Notices
+    from controller.core.model.waits import Wait
     from controller.core.model.waves import Policy
     from controller.spec.values import Action, Autoscale, Fleet, Hold, PoolVersion, Template
     from providers.base import Catalog, Health, Instance, Lock, OrphanedResource, Priority, ScaleSet
@@ -257,6 +258,9 @@ class Memory:
         proven_surges: How many substitutes each pool had when Azure had no capacity for another, and when that was.
         answered_reservation: The time of the reservation on the scale set for which that is known.
         is_batch_refused: Whether the scale set takes no batch deletion, so that VMs are deleted one by one.
+        waits: What Azure is doing for the VMs, and how long that has taken before.
+        follow_ups: How many passes in a row have recorded something with which the next one continues.
+        exact_times: When times in the tags, which are rounded up, were first known to be stored.
     """
 
     unavailable: tuple[UnavailableOffering, ...] = ()
@@ -294,6 +298,9 @@ class Memory:
     proven_surges: tuple[tuple[str, int, datetime], ...] = ()
     lasting_wait: Blocked | None = None
     is_batch_refused: bool = False
+    waits: tuple[Wait, ...] = field(default=(), compare=False)
+    follow_ups: int = field(default=0, compare=False)
+    exact_times: tuple[tuple[str, datetime], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,6 +360,7 @@ class Observed:
         catalog: VM sizes and quotas; None if unknown, and then no size is ruled out.
         orphans: Resources that deleted VMs may have left behind; None if they were not searched for.
         clock_since: As in ``Memory``.
+        exact_times: As in ``Memory``.
         others: The removals of other fleets. They are read only if this one is to lose VMs.
         same_name: Scale sets of fleets with this name that no spec names. A daemon reads them before it creates one.
         versions: Templates and sizes that the pools have or had, for rollbacks and changes in place.
@@ -400,6 +408,7 @@ class Observed:
     jobs: Series | None = field(default=None, repr=False)
     gone: tuple[str, ...] = ()
     notices: Notices | None = field(default=None, repr=False)
+    exact_times: tuple[tuple[str, datetime], ...] = ()
     results: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this observation. A changed copy starts without results."""
 

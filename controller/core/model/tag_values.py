@@ -65,6 +65,11 @@ def format_time(moment: datetime) -> str:
     return text
 
 
+def format_start(moment: datetime) -> str:
+    """Format a time with which a duration starts: rounded up."""
+    return format_time(next_minute(moment))
+
+
 def parse_time(text: str | None) -> datetime | None:
     """Parse a text that matches ``TIME``."""
     return datetime.fromtimestamp(int(text, 36) * 60, tz=UTC) if text else None
@@ -74,6 +79,19 @@ def next_minute(now: datetime) -> datetime:
     """Round a time up to what a tag can store, so that no duration that starts with it is too short."""
     whole = now.replace(second=0, microsecond=0)
     return whole if whole == now else whole + timedelta(minutes=1)
+
+
+def key_of_time(subject: str, moment: datetime) -> str:
+    """Identify a stored time in ``Memory.exact_times``."""
+    return f"{subject} {format_time(moment)}"
+
+
+def exact(observed: Observed, subject: str, moment: datetime | None) -> datetime | None:
+    """Return a stored time to the second, if this process has seen it stored within its minute."""
+    if moment is None or not observed.exact_times:
+        return moment
+    seen = dict(observed.exact_times).get(key_of_time(subject, moment))
+    return seen if seen and next_minute(seen) == moment else moment
 
 
 def not_later(moment: datetime | None, now: datetime) -> datetime | None:

@@ -66,12 +66,14 @@ class PassSummary:
     """The results of a pass that decide when the next one is.
 
     ``next_pass_seconds`` is the wait that the plan or Azure's ``Retry-After`` asks for. ``in_progress``: VMs are
-    being created or deleted. ``failures`` counts failed passes in a row, including this one.
+    being created or deleted. ``failures`` counts failed passes in a row, including this one. ``is_timed``: an answer is due
+    after that wait.
     """
 
     next_pass_seconds: float
     in_progress: bool = False
     failures: int = 0
+    is_timed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +88,8 @@ class NextPass:
 
 def next_pass(summary: PassSummary, resync: Resync, fraction: float) -> NextPass:
     """Decide when a fleet is reconciled next. Jitter makes each wait a little longer, never shorter."""
-    wait = with_jitter(summary.next_pass_seconds, fraction)
+    # The answers of different fleets are due at different times anyway.
+    wait = with_jitter(summary.next_pass_seconds, 0 if summary.is_timed else fraction)
     if summary.failures:
         pause = max(wait, backoff_seconds(summary.failures, fraction))
         urgency = Urgency.FOLLOW_UP if summary.failures <= _URGENT_RETRIES else Urgency.RESYNC

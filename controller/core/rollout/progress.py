@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import lru_cache
 from typing import TYPE_CHECKING
@@ -132,7 +132,7 @@ class Progress:
         fields = {
             "p": self.pause,
             "g": self.good,
-            "s": self.serving_since and tag_values.format_time(self.serving_since),
+            "s": self.serving_since and tag_values.format_start(self.serving_since),
             "f": self.first,
             "o": self.oldest,
             "b": self.before,
@@ -175,7 +175,11 @@ def key_of_pool(name: str) -> str:
 
 def read_progress(observed: Observed) -> dict[str, Progress]:
     """Return the entries on the scale set, by the keys of their pools."""
-    return parse_progress(tag_values.read(observed, ROLLOUT))
+    found = parse_progress(tag_values.read(observed, ROLLOUT))
+    for key, one in found.items() if observed.exact_times else ():
+        since = tag_values.exact(observed, f"{key}:{one.step}", one.serving_since)
+        found[key] = replace(one, serving_since=since)
+    return found
 
 
 def parse_progress(value: str | None) -> dict[str, Progress]:

@@ -24,6 +24,7 @@ from controller.core.rollout import (
     steps,
     versions,
 )
+from controller.core.rollout.expected_end import expected_end
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
@@ -87,6 +88,13 @@ def describe(one: PoolRollout) -> str:
     if one.failed:
         words += f", {one.failed} failed"
     return f"{words}; {one.waits}" if one.waits else words
+
+
+def describe_end(rollouts: Sequence[PoolRollout], now: datetime | None) -> str:
+    """Say when the last of these rollouts will probably end; empty unless that is known for each that is running."""
+    ends = [one.expected_end for one in rollouts if not one.idle and (one.outdated or one.proving)]
+    last = max(filter(None, ends)) if ends and all(ends) else None
+    return f"expected to end at {time_of_day(last, now)}" if last else ""
 
 
 def way_out(one: PoolRollout) -> str:
@@ -212,7 +220,10 @@ def _rollout(
         name, first = next(iter(skipped.items()))
         until = min((one.until for one in skipped.values() if one.until), default=None)
         return replace(found, waits=f"{name}: {first.detail}", until=until, held=True)
-    return _running(found, context, pool, progress, draft)
+    found = _running(found, context, pool, progress, draft)
+    is_open_ended = found.stuck or found.held or skipped
+    end = None if is_open_ended else expected_end(context, pool, progress, draft)
+    return replace(found, expected_end=end)
 
 
 def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRollout:

@@ -12,11 +12,11 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import cost_meter
-from controller.core.requeue.schedule import PassSummary, Resync, next_pass
+from controller.core.requeue.schedule import Resync, next_pass
 from controller.core.status.conditions import conditions_after
 from controller.engine.daemon.pass_events import events_of, events_of_conditions
 from controller.engine.daemon.pass_facts import facts_of
-from controller.engine.daemon.worker import has_failed, is_in_progress
+from controller.engine.daemon.worker import has_failed, summary_of
 from controller.engine.observe.autoscale import seconds_to_next_change
 from controller.engine.reconciler import reconcile_once
 from controller.engine.services import NO_SERVICES, Services
@@ -112,7 +112,7 @@ async def simulate_passes(
         history = histories[number]
         report = await _pass(history, provider, clock, services)
         history.add(report)
-        summary = PassSummary(report.next_pass_seconds, is_in_progress(report), history.failures)
+        summary = summary_of(report, history.failures)
         due[number] = clock.elapsed + next_pass(summary, rest, rng.random()).seconds
         if services.samples is not None and not history.failures:
             # The daemon makes a pass when a schedule begins or ends.

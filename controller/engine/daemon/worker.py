@@ -371,8 +371,7 @@ def _record_report(
     )
     note_observation(deps, state, report)
     deps.recorder.pass_finished(replace(state, inability=update_inability(deps, state.key)), report)
-    summary = PassSummary(report.next_pass_seconds, is_in_progress(report), failures)
-    scheduled = next_pass(summary, resync, deps.rng.random())
+    scheduled = next_pass(summary_of(report, failures), resync, deps.rng.random())
     return _schedule_next(deps, state, scheduled, failures=failures)
 
 
@@ -386,6 +385,11 @@ def _schedule_next(
         failures=failures,
     )
     return scheduled
+
+
+def summary_of(report: PassReport, failures: int) -> PassSummary:
+    """Return what decides the time of the next pass. ``failures`` counts the failed passes in a row."""
+    return PassSummary(report.next_pass_seconds, is_in_progress(report), failures, report.is_timed)
 
 
 def has_failed(report: PassReport) -> bool:

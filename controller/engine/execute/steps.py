@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING
 
 from controller.core import guard
 from controller.core.companions import records as companion_records
-from controller.core.context import memory_updates
+from controller.core.context import exact_times, memory_updates
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
 from controller.engine.execute.companions import CompanionWriter
@@ -114,7 +114,11 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await clean_up_orphans(work, progress)
     if not work.fleet.absent:
         progress = await change_companions(work, progress)
-    return Execution(progress.outcomes, progress.memory)
+    stored = progress.scale_set.tags if progress.scale_set else {}
+    memory = exact_times.after_pass(
+        progress.memory, work.fleet, work.observed, stored, work.clock.now
+    )
+    return Execution(progress.outcomes, memory)
 
 
 def _tag_steps(plan: Plan) -> tuple[list[Tag], list[Tag]]:

@@ -130,7 +130,9 @@ async def observe_fleet(
 
     snapshot = await read_with_retries(read_list, clock)
     observed = replace(
-        read_snapshot(ref, snapshot), clock_since=memory.clock_since if memory else None
+        read_snapshot(ref, snapshot),
+        clock_since=memory.clock_since if memory else None,
+        exact_times=memory.exact_times if memory else (),
     )
     fleet = with_interventions(fleet, observed.scale_set)
     observed = await read_old_set(fleet, provider, clock, observed)

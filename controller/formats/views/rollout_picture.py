@@ -15,7 +15,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.pools import assign_pools
 from controller.core.model.serials import serial_of
 from controller.core.model.suggestions import suggest
-from controller.core.rollout.rollout_notes import after_rollback, describe
+from controller.core.rollout.rollout_notes import after_rollback, describe, describe_end
 from controller.formats.views.domains import domains_of
 from controller.formats.views.instance_facts import instances_of
 from controller.formats.views.phrases import counted
@@ -123,7 +123,7 @@ class StepView:
 
 @dataclass(frozen=True, slots=True)
 class RolloutPicture:
-    """The rollout of one pool. ``level`` is a CSS class; ``waits`` is empty if it waits for nothing."""
+    """The rollout of one pool. ``level`` is a CSS class; ``waits`` is empty if it waits for nothing, ``end`` if that is unknown."""
 
     rollout: PoolRollout
     title: str
@@ -132,6 +132,7 @@ class RolloutPicture:
     steps: tuple[StepView, ...]
     zones: tuple[Group, ...]
     total: Group
+    end: str = ""
 
     @property
     def done(self) -> int:
@@ -161,12 +162,12 @@ def rollout_pictures(
         return ()
     domains = domains_of(seen, plan)
     return tuple(
-        _picture(seen.fleet, one, domains, dict(_kinds(seen, plan, one, accepted))) for one in shown
+        _picture(seen, one, domains, dict(_kinds(seen, plan, one, accepted))) for one in shown
     )
 
 
 def _picture(
-    fleet: Fleet, one: PoolRollout, domains: Iterable[Domain], kinds: Mapping[str, Kind]
+    seen: ObservedFleet, one: PoolRollout, domains: Iterable[Domain], kinds: Mapping[str, Kind]
 ) -> RolloutPicture:
     zones = tuple(_group(domain, kinds) for domain in domains)
     title, level = _title(one)
@@ -175,9 +176,10 @@ def _picture(
         title=title,
         level=level,
         waits=_waits(one),
-        steps=() if one.is_rolled_back else _steps(fleet, one),
+        steps=() if one.is_rolled_back else _steps(seen.fleet, one),
         zones=zones,
         total=Group("all VMs", tuple(tile for zone in zones for tile in zone.tiles)),
+        end=describe_end([one], seen.observed.observed_at),
     )
 
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from providers.simulated.world.world import World
 
 # Assumed: seconds that it takes to install and to remove an extension.
-_INSTALL_SECONDS = (10.0, 20.0)
+INSTALL_SECONDS = (10.0, 20.0)
 _REMOVE_SECONDS = (5.0, 10.0)
 
 # Azure never returns it, so it is not stored.
@@ -102,7 +102,7 @@ def begin(
         {key: value for key, value in properties.items() if key != _SECRET}
     )
     problem = world.faults.installation(record, name, now)
-    due = now + after + world.rng.uniform(*_INSTALL_SECONDS)
+    due = now + after + world.rng.uniform(*INSTALL_SECONDS)
     extension = ExtensionRecord(
         name=name if before is None else before.name,
         properties=public_properties,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import timedelta
@@ -326,8 +327,8 @@ def test_several_at_a_time() -> None:
     assert len(made.leaving.split()) == 3
     marked = plan_with(progress(step=1) | {tags.LEAVING: made.leaving}, fleet=fleet)
     assert len(marked.creates) == 3
-    # The skew stays even: the marked VMs come from all zones.
-    assert {one.zone for one in marked.creates} == {"1", "2", "3"}
+    # The first zone is finished before the next, and each new VM is in the zone of an old one.
+    assert Counter(one.zone for one in marked.creates) == {"1": 2, "2": 1}
 
 
 def test_restart_counts_by_number() -> None:

@@ -125,16 +125,12 @@ def test_single_replacements_keep_the_spread(replicas: int) -> None:
 
 @pytest.mark.slow
 def test_parallel_replacements_end_evenly() -> None:
-    """L9, Story 3: five VMs are marked at a time, in all zones, and at the end the zones differ by one VM."""
+    """L9, Story 3: five VMs are marked at a time, in one zone, and at the end the zones differ by one VM."""
     replicas = 50 if THOROUGH else 14
     web = RunningFleet(replicas=replicas, update=quick(maxSurge=5, steps=ALL_AT_ONCE))
     web.edit(NEW)
     web.until(lambda: web.disruption_records)
-    assert sorted(Counter(web.vms[name].zone for name in web.disruption_records).values()) == [
-        1,
-        2,
-        2,
-    ]
+    assert Counter(web.vms[name].zone for name in web.disruption_records) == {"1": 5}
     web.converge()
     assert max(len(one.disruption_records) for one in web.passes) == 5
     assert (skew(web.zones), web.images) == (1, {NEW: replicas})
