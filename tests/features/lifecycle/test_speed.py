@@ -181,7 +181,7 @@ def test_all_outputs_show_the_same_end(rollout: list[PassReport]) -> None:
         ({}, 10),
     ],
 )
-def test_no_end_is_better_than_a_wrong_one(
+def test_unknown_end_is_absent(
     rollout: list[PassReport], fields: dict[str, Any], minutes: int
 ) -> None:
     """A rollout that is suspended, limited by the hour, outside its window or long without progress has no expected end."""
