@@ -289,7 +289,7 @@ def test_rollback_names_its_template() -> None:
 
 def test_surge_does_not_count_as_skew() -> None:
     """No note and no condition reports a skew that ends when the replaced VM is deleted."""
-    life = Lifecycle(update={"maxSurge": 2, "steps": []}, replicas=4)
+    life = Lifecycle(update={"maxSurge": 2, "steps": []}, replicas=6)
     first = len(life.reports)
     life.edit("2.0.0")
     converge(life)
