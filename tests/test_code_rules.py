@@ -94,6 +94,34 @@ def test_commands_are_not_built_by_hand() -> None:
     assert wrong == []
 
 
+def test_messages_say_vm() -> None:
+    """Help texts and messages say VM. The other words remain in names, and in the terms of Azure and Terraform."""
+    other_word = re.compile(r"(^| )(instance|member)s?([ ,.;:]|$)(?!\w*[-_.]\w)", re.IGNORECASE)
+    kept = re.compile(
+        r"instance protection|Instance Metadata|instances (is missing|or a group|share their)"
+    )
+    wrong = [
+        one.at(line, value)
+        for one in PRODUCT
+        if one.name.startswith("controller")
+        for line, value in _sentences(one)
+        if other_word.search(kept.sub("", value))
+    ]
+    assert wrong == []
+
+
+def _sentences(source: Source) -> Iterator[tuple[int, str]]:
+    """Yield the strings with a space, without those that document a constant or a field."""
+    notes = {
+        one.lineno
+        for one in source.nodes
+        if isinstance(one, ast.Expr) and isinstance(one.value, ast.Constant)
+    }
+    return (
+        (line, text) for line, text in constants(source.tree) if " " in text and line not in notes
+    )
+
+
 def _is_help(source: Source, line: int) -> bool:
     has_help = source.name.startswith(("controller.cli.commands.", "controller.cli.main"))
     texts = (one for one in source.tree.body if isinstance(one, ast.Assign))

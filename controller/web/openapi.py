@@ -28,7 +28,7 @@ _LIST = ("fleet", "labelSelector", "fieldSelector", "limit", "continue")
 _READS: dict[str, tuple[str, tuple[str, ...]]] = {
     "/api/v1/daemon": ("The status of the daemon and of its spec sources.", ()),
     "/api/v1/fleets": ("All fleets, like `get fleets -o json`.", _LIST),
-    "/api/v1/instances": ("All VMs, like `get instances -o json`.", _LIST),
+    "/api/v1/instances": ("All VMs, like `get vms -o json`.", _LIST),
     "/api/v1/events": ("The latest events, like `get events -o json`.", ("fleet",)),
     "/api/v1/fleets/{fleet}": ("One fleet, like `describe -o json`.", ()),
     "/api/v1/fleets/{fleet}/describe": ("The text of `describe`.", ("width",)),

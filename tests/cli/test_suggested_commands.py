@@ -97,7 +97,8 @@ def suggestions() -> Iterator[str]:
                     if isinstance(one, ast.List)
                     for word in one.elts
                 ]
-                names = ("web", "web-000001")[: len(subject)]
+                is_pair = any(isinstance(one, ast.Starred) for one in subject)
+                names = ("web", "web-000001")[: 2 if is_pair else len(subject)]
                 yield suggest(ast.literal_eval(command), *names, more=more)
 
 
@@ -240,3 +241,15 @@ def test_fleets_are_found_by_group(smaller: Shell, name: str) -> None:
     assert smaller.run("explain", name, state).out.startswith("web: 10 desired, 40 current")
     explained = smaller.run("explain", f"{name}/web-000001", state).out
     assert explained.startswith("web-000001: ")
+
+
+def test_actions_keep_the_daemon(shell: Shell) -> None:
+    """After an action through a daemon, a suggested command has its address, and an action also the token."""
+    program, token = click.Context(cli), shell.write("my token", "secret")
+    words = ["web/web-000001", "--server", "ek:8080", "--token-file", token, "--insecure-http"]
+    with chdir(shell.folder), cli.get_command(program, "stop").make_context("stop", words, program):
+        invocation = current_invocation()
+    assert invocation.complete(f"{suggest('rollout resume', 'web')} {suggest('get vms')}") == (
+        "`evenkeel rollout resume web --server http://ek:8080 --token-file 'my token' --insecure-http` "
+        "`evenkeel get vms --server http://ek:8080`"
+    )

@@ -209,7 +209,7 @@ def test_bad_forms_are_explained(tmp_path: Path) -> None:
             ("scale", {"replicas": "1"}, "nothing to do"),
             ("scale", {"replicas": "2", "pool": "x"}, "has no pool"),
             ("scale", {"replicas": "2", "until": "2001-01-01T00:00"}, "in the next 90 days"),
-            ("hold", {"instance": "<i>x"}, "has no instance <i>x"),
+            ("hold", {"instance": "<i>x"}, "has no VM <i>x"),
             ("hold", {"instance": VM, "until": "2001-01-01T00:00"}, "in the past"),
             ("hold", {"instance": VM, "until": "2030-13-01T00:00"}, "not a date or time"),
             ("hold", {"instance": VM, "reason": "x;until=2001-01-01"}, "may contain"),

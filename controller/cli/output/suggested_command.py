@@ -25,7 +25,7 @@ PROVIDER_OPTIONS = ("paths", "provider", "state", "scenario", "arm_url", "arm_ca
 
 _ONLY_SIMULATED, _ONLY_AZURE = frozenset({"state", "scenario"}), frozenset({"arm_url", "arm_ca"})
 _OF_CHANGES = ("lease", "lease_seconds", "state_dir", "audit", "allowed_groups", "prices")
-_OF_DAEMON = ("server", "token_file")
+_OF_DAEMON = ("server", "token_file", "insecure_http")
 
 
 def suggested_command(name: str, *arguments: str, options: Sequence[str] = ()) -> str:
@@ -73,9 +73,11 @@ def _given(context: click.Context, parameters: Iterable[str]) -> dict[str, list[
     found = {}
     for name in parameters:
         value = context.params.get(name, context.meta.get(HIDDEN_VALUES, {}).get(name))
-        if name in options and value is not None and _is_own(context, name):
+        if name in options and value not in (None, False) and _is_own(context, name):
             values = value if isinstance(value, (tuple, list)) else (value,)
-            found[max(options[name].opts, key=len)] = [str(one) for one in values]
+            found[max(options[name].opts, key=len)] = [
+                "" if one is True else str(one) for one in values
+            ]
     return found
 
 

@@ -56,7 +56,7 @@ class Invocation:
     Attributes:
         accepted: Returns the long options that can be added to a command with these words.
         config: The config file, if it was named.
-        options: Values of long options, for a command that uses the provider.
+        options: Values of long options, for a command that uses the provider. That of a flag is empty.
         server: The same for a command that uses a daemon; empty if there is none.
         server_acts: Whether that daemon is also for commands that change something.
     """
@@ -102,7 +102,7 @@ class Invocation:
 
 def _words(option: str, values: Sequence[str]) -> Iterator[str]:
     for value in values:
-        yield from [f"{option}={value}"] if value.startswith("-") else [option, value]
+        yield from [f"{option}={value}"] if value.startswith("-") else filter(None, [option, value])
 
 
 def _quoted(word: str) -> str:

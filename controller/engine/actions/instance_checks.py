@@ -47,7 +47,7 @@ def find_member(
         (one for one in context.observed.members if one.name.lower() == name.lower()), None
     )
     if found is None:
-        raise ActionError(f"fleet {title} has no instance {name}")
+        raise ActionError(f"fleet {title} has no VM {name}")
     if not found.owned:
         raise ActionError(
             f"{name} is in the scale set of fleet {title}, but is not managed by it",
@@ -90,7 +90,7 @@ def records_value(context: PlanningContext, wanted: Sequence[DisruptionRecord]) 
     """Return the tag ``evenkeel-leaving`` with these disruption records. Raises ``ActionError`` if it has no room for them."""
     if not has_room(context, wanted):
         raise ActionError(
-            f"too many instances of {context.fleet.title} have requests: the tag {LEAVING} is full",
+            f"too many VMs of {context.fleet.title} have requests: the tag {LEAVING} is full",
             hint="wait until some are carried out, or withdraw some with --cancel",
         )
     return {LEAVING: disruption_records.format_records(wanted)}

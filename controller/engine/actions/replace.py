@@ -43,7 +43,7 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
 
 def headline(names: Sequence[str], *, cancel: bool) -> str:
     """Say what was done with these VMs, which may be of several fleets."""
-    what = "Kept" if cancel else f"Requested to replace {counted(len(names), 'instance')}"
+    what = "Kept" if cancel else f"Requested to replace {counted(len(names), 'VM')}"
     return f"{what}: {', '.join(names)}"
 
 

@@ -25,7 +25,7 @@ def test_new_vm_takes_the_place(shell: Shell) -> None:
     path = shell.converged(replicas=3)
     asked = shell.run("replace", "web/web-000002", "--reason", "slow disks", "--audit", "a.log")
     assert asked.code == 0
-    assert asked.out.startswith("Requested to replace 1 instance: web/web-000002\n")
+    assert asked.out.startswith("Requested to replace 1 VM: web/web-000002\n")
     assert len(_names(shell)) == 3
     intent = json.loads((shell.folder / "a.log").read_text(encoding="utf-8").splitlines()[1])
     assert intent["actor"].endswith("evenkeel replace")
@@ -68,7 +68,7 @@ def test_unknown_names_change_nothing(shell: Shell) -> None:
     path = shell.converged(replicas=3)
     refused = shell.run("replace", "web/web-000002", "web/web-000099")
     assert refused.code == 1
-    assert "fleet web has no instance web-000099" in refused.err
+    assert "fleet web has no VM web-000099" in refused.err
     assert shell.run("replace", "web").code == 64
     assert shell.run("replace", "shop/web-000001").code == 1
     assert shell.run("reconcile", path, "--dry-run", "--detailed-exitcode").code == 0
