@@ -113,13 +113,13 @@ def test_night_with_only_a_token(tmp_path: Path) -> None:
         assert "1 to add, 0 to change, 1 to destroy" in run(f"replace {SICK} --yes")
         night.begin_bad_rollout()
         assert "Paused: no other VM" in run("rollout pause shop --yes --reason errors")
-        assert "(spec) Paused 1" in run("rollout history shop")
+        night.until(lambda: "(spec) Paused 1" in run("rollout history shop"))
         assert "1 to add, 0 to change, 1 to destroy" in run("rollout undo shop --dry-run")
         assert "Undone" in run("rollout undo shop --yes")
         night.wait_for_undo()
         assert "at least 6 VMs" in run("scale shop --min 6 --for 2h --yes")
         night.check_morning()
-        assert "Evenkeel did not" in run(f"explain {DELETED}")
+        assert "deleted outside Evenkeel" in run(f"explain {DELETED}")
     assert list(laptop.folder.iterdir()) == []
 
 
@@ -160,7 +160,7 @@ def test_night_on_a_phone(tmp_path: Path) -> None:
         await page.reload()
         await page.locator("summary", has_text="Deleted VMs").click()
         await page.get_by_role("link", name=DELETED).locator("visible=true").first.click()
-        await page.get_by_text("Evenkeel did not").first.wait_for()
+        await page.get_by_text("deleted outside Evenkeel").first.wait_for()
         await examine(page, "deleted", {})
 
     with running_chromium() as chromium, bad_night(tmp_path) as night:

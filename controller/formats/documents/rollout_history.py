@@ -9,7 +9,7 @@ from controller.core.model.tags import REVISION, created_from
 from controller.core.plan import observe_context
 from controller.core.rollout import advance, control, versions
 from controller.core.rollout.progress import State, word
-from controller.formats.text import time_text
+from controller.formats.text import whole_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -78,6 +78,6 @@ def _entry(
         "image": ":".join(map(str, reference.values())) or None,
         "sizes": [one.name for one in version.sizes] if version else [],
         "vms": len(own),
-        "firstVmAt": time_text(first.created_at) if first and first.created_at else None,
+        "firstVmAt": whole_seconds(first.created_at) if first and first.created_at else None,
         "revision": first.tags.get(REVISION) if first else None,
     }
