@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 def decide(request: ActionRequest, situation: Situation) -> Change:
     """Return the tags that begin, prolong or end a quarantine. Raises ``ActionError``."""
     context = situation.context
-    tags = _cancelled(request, context) if request.cancel else _requested(request, context)
+    tags = new_tags(request, context)
     title, member = context.fleet.title, _member(request, context)
     verb = "ends the quarantine of" if request.cancel else "requests the quarantine of"
     what = f"{verb} {member.name}{' with --force' * request.force}"
@@ -54,6 +54,11 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
         notes=(*_notes(request, context, member), instance_checks.next_pass(context)),
         document={"fleet": title, "instance": member.name, "result": result, "until": until},
     )
+
+
+def new_tags(request: ActionRequest, context: PlanningContext) -> dict[str, str]:
+    """Return the tags of the scale set that the action writes. Raises ``ActionError``."""
+    return _cancelled(request, context) if request.cancel else _requested(request, context)
 
 
 def _until(request: ActionRequest, context: PlanningContext) -> datetime:
@@ -109,17 +114,17 @@ def _requested(request: ActionRequest, context: PlanningContext) -> dict[str, st
 
 
 def _check_member(request: ActionRequest, context: PlanningContext, member: Member) -> None:
-    refused, vm = f"{member.name} was not changed", (context.fleet.title, member.name)
+    refused, title = f"{member.name} was not changed", context.fleet.title
     if member.adopted or member.name not in context.pools:
         why = "it is adopted" if member.adopted else "its pool is not in the spec"
         raise ActionError(
             f"{refused}: {why}",
-            hint=f"use {suggest('drain', *vm)}, later {suggest('replace', *vm)}",
+            hint=f"use {suggest('drain', title, member.name)}, later {suggest('replace', title, member.name)}",
         )
     if member.instance.power_state is not PowerState.RUNNING or member in context.by_phase.creating:
         raise ActionError(
             f"{refused}: it is not running, so it cannot be drained",
-            hint=f"to keep it as it is, use {suggest('hold', *vm)}",
+            hint=f"to keep it as it is, use {suggest('hold', title, member.name)}",
         )
     if (risk := instance_checks.data_disks_at_risk(member)) and not request.delete_data_disks:
         raise ActionError(f"{refused}: {risk}", hint=instance_checks.DELETE_DISKS)

@@ -125,6 +125,8 @@ class Writer:
         self, fleet: Fleet, request: ActionRequest, *, dry_run: bool = False
     ) -> Decided:
         """Observe a fleet, and return what an action changes. A lasting number of VMs changes only the spec."""
+        if request.action is ActionName.SCALE:
+            scale.chosen_pool(fleet, request.pool)  # a wrong name needs no observation
         # The list of VMs may not show the latest change of one yet.
         is_hold = request.action is ActionName.HOLD
         by_name = bool(request.instance) and (is_hold or not request.cancel)

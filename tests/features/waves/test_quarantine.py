@@ -7,7 +7,6 @@ from datetime import timedelta
 
 import pytest
 
-from controller.cli.handlers import quarantine
 from controller.core import guard
 from controller.core.model import tag_values
 from controller.core.model.hooks import HookResult
@@ -15,6 +14,9 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.plan import observe_context
 from controller.core.scaling.deletion_check import confirm_victims
+from controller.engine.actions import quarantine
+from controller.engine.actions.requests import ActionRequest, Person
+from controller.engine.actions.table import ActionName
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
@@ -25,12 +27,10 @@ KEEPING = {"actions": ["Replace"], "graceMinutes": 1, "keepFailed": {"hours": 5}
 def request_quarantine(web: RunningFleet, name: str, hours: int = 0) -> None:
     """Write what the command writes; without ``hours``, with ``--cancel``."""
     seen, tags = web.preview(), web.tags
-    request = quarantine.QuarantineRequest(
-        paths=(),
-        source=None,
-        printer=None,
-        recording=None,
-        instance=("web", name),
+    request = ActionRequest(
+        action=ActionName.QUARANTINE,
+        person=Person("ana", "user"),
+        instance=name,
         seconds=timedelta(hours=hours).total_seconds(),
         cancel=not hours,
     )
