@@ -17,6 +17,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.placement import spot_mix
 from controller.core.rollout import versions
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import slot_of
 from providers.base import Priority
 
@@ -153,7 +154,10 @@ def _fleet(context: PlanningContext) -> _Fleet:
     apart = Counter(actual[one.name] for one in observed.quarantined if one.name in billed)
     terms = Terms(context, observed.costs or CostFacts(None), apart)
     recorded = parse_record(tag_values.read(observed, tags.COST))
-    recorded = recorded or Counter(actual[one.name] for one in live)
+    if not recorded:
+        # A VM that only stands in for another was never allowed a place of its own.
+        doubles = find_doubles(context, context.by_phase.active)
+        recorded = Counter(actual[one.name] for one in live if one.name not in doubles)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, {}))
 
 

@@ -203,3 +203,15 @@ def test_spot_fallback() -> None:
     assert (len(web.serving), web.sent("create"), "CostLimit" in web.waits) == (2, [], True)
     web.limit(1.5)
     web.until(lambda: len(web.serving) == 3, 10)
+
+
+def test_lost_record_during_a_surge() -> None:
+    """If the scale set loses its tags, a VM that only stands in for another does not become room for a pool that waits."""
+    web = PricedFleet(2, update=quick(), **pools(a=2, b=0))
+    web.missing = 1
+    web.edit(**pools(a=2, b=1))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.vms) == 3)
+    web.write_tags({name: text for name, text in web.tags.items() if name != tags.COST})
+    web.run(60)
+    assert [one.tags[tags.POOL] for one in web.vms.values()] == ["a", "a"]
