@@ -67,9 +67,11 @@ def _with_cause(
         return replace(promise, detail=_with_name(promise))
     for_vms = next((wait for wait in waits if wait.reason in _FOR_VMS), None)
     causes = list(_causes(context, plan, missing))
+    # No other work is to blame if a voting group is too small to do without any of its voters.
+    lacks_voter = for_vms and for_vms.reason is Prevented.QUORUM and context.fleet.count <= 2
     is_circle = (
         _waits_for_work(plan, missing)
-        if causes
+        if causes or lacks_voter
         else any(wait.reason in _FOR_WORK for wait in waits)
     )
     if not is_circle:

@@ -278,6 +278,15 @@ def test_last_vm_is_no_deadlock() -> None:
     assert web.stalled == "Availability"
 
 
+def test_two_voters_are_no_deadlock() -> None:
+    """A rollout that has to delete one of two voters first is stalled for its quorum, and not for other work."""
+    update = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"}, update=update)
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled, minutes=30)
+    assert (web.stalled, web.sent("delete")) == ("Quorum", [])
+
+
 def test_circle_of_waits() -> None:
     """Work that only waits for other work is a deadlock, unless one of the waits has an end."""
     web = RunningFleet()
