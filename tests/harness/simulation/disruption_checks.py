@@ -26,6 +26,7 @@ from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.invariant_checks import InvariantChecker
 from tests.harness.simulation.invariants import disruptions, features
+from tests.harness.simulation.invariants.deletions import SERVING
 from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
 from tests.harness.simulation.moments import (
     Moment,
@@ -52,7 +53,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
 
-_UP = frozenset({Phase.RUNNING, Phase.DEGRADED})
 _BESIDE_POOL = frozenset({"WarmPool", "ZoneLoss", "QuarantineEnded"})
 """Reasons for VMs that take no place of their own in a pool."""
 _ACTIONS = {
@@ -185,7 +185,7 @@ class DisruptionChecker(InvariantChecker):
         """Whether the application of a VM works. Without a probe, nobody can know more than that the VM runs."""
         world, scenario = self.world, self.world.region.scenario
         is_shown_running = vm.life.phase is Phase.RESTARTING and not self.is_operated(vm)
-        if not (vm.life.phase in _UP or is_shown_running):
+        if not (vm.life.phase in SERVING or is_shown_running):
             return False
         if zone_is_down(scenario, vm.zone, world.now):
             return False

@@ -101,16 +101,6 @@ class GroundTruth:
             and one.name.lower() not in self.copies
         ]
 
-    def without_tags(self, ref: ScaleSetRef) -> list[InstanceRecord]:
-        """Return the VMs that a controller created and that have lost their tags since. A person has to decide on them."""
-        return [
-            one
-            for one in self.members(ref)
-            if one.name.lower() in self.created
-            and not tags.is_owned(ref, one.tags)
-            and one.life.phase is not Phase.DELETING
-        ]
-
     def counts(self, ref: ScaleSetRef) -> tuple[int, int]:
         """Return how many managed VMs run, and how many exist, without those that are off for good or being deleted.
 

@@ -236,7 +236,7 @@ class OtherActors:
         name = world.rng.choice(sorted(files))
         text = files[name]
         files[name] = text[: world.rng.randrange(max(1, len(text)))]
-        self._commit(files)
+        self._world.commit(files)
         self._fix_specs_later()
 
     def delete_file(self) -> None:
@@ -245,7 +245,7 @@ class OtherActors:
         if not files:
             return
         files.pop(self._world.rng.choice(sorted(files)))
-        self._commit(files)
+        self._world.commit(files)
         self._fix_specs_later()
 
     def claim_twice(self) -> None:
@@ -253,7 +253,7 @@ class OtherActors:
         desired_fleet = self._random_fleet()
         other = with_replicas(desired_fleet, self._world.rng.randrange(3), self._world.rng)
         other = replace(other, name=f"{desired_fleet.name}{SECOND}")
-        self._commit({**self._world.repository.now.files, "zz-copy.yaml": other.text})
+        self._world.commit({**self._world.repository.now.files, "zz-copy.yaml": other.text})
         self._fix_specs_later()
 
     def force_push_old_commit(self) -> None:
@@ -310,14 +310,8 @@ class OtherActors:
             return False
         world.desired |= {desired.scale_set: desired for desired in changed}
         files = {f"{desired.scale_set}.yaml": desired.text for desired in changed}
-        self._commit({**world.repository.now.files, **files})
+        self._world.commit({**world.repository.now.files, **files})
         return True
-
-    def _commit(self, files: dict[str, bytes]) -> None:
-        world = self._world
-        world.repository.commit(files, world.now)
-        world.record_commit()
-        world.notify_watchers()
 
     def _random_fleet(self) -> DesiredFleet:
         world = self._world

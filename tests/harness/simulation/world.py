@@ -282,6 +282,12 @@ class World:
         twice = frozenset(key for key, times in claimed.items() if times > 1)
         self._overlaps[str(texts.revision)] = twice
 
+    def commit(self, files: dict[str, bytes]) -> None:
+        """Commit these files, and notify the controllers."""
+        self.repository.commit(files, self.now)
+        self.record_commit()
+        self.notify_watchers()
+
     def fix_specs(self) -> None:
         """Commit valid files for all fleets, on top of every earlier commit."""
         files = {f"{name}.yaml": desired_fleet.text for name, desired_fleet in self.desired.items()}

@@ -120,11 +120,6 @@ _LATE = only(
     coordination=Coordination.NONE,
     controllers=2,
 )
-_SPOT = Search(
-    {Fault.EVICTION: 6.0, Fault.TRANSIENT: 0.2, Fault.LOST_BEFORE: 0.2, Fault.LOCK: 20.0},
-    {"traits": Traits(spot="Deallocate"), "seconds": 2400.0},
-    exclusive=True,
-)
 _SCALE_IN_AFTER_SHUTDOWN = ((0.0, Event.SHUTDOWN), (200.0, Event.SCALE))
 _UNHEALTHY = Search(
     options=quiet_options(400.0, replicas=5, max_replicas=4, events=_SCALE_IN_AFTER_SHUTDOWN)

@@ -62,10 +62,7 @@ def commit(world: World, change: Callable[[bytes], bytes] = bytes) -> None:
     """Commit all specs. ``change`` edits the text of the first one; if it returns nothing, the file is deleted."""
     files = {f"{name}.yaml": desired_fleet.text for name, desired_fleet in world.desired.items()}
     files["web.yaml"] = change(files["web.yaml"])
-    files = {name: text for name, text in files.items() if text}
-    world.repository.commit(files, world.now)
-    world.record_commit()
-    world.notify_watchers()
+    world.commit({name: text for name, text in files.items() if text})
 
 
 def count_members(world: World, name: str) -> int:

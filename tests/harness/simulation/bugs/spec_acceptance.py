@@ -39,7 +39,6 @@ _DELETE_FLEET = fleet_deletion.delete_fleet
 _RESOLVE = resolving.resolve
 _TO_READING = spec_watcher.source_content
 _ACCEPTED_CONTENT = claims._accepted_content
-_MARKED_SINCE = fleet_deletion.marked_since
 
 
 def _missing_means_zero(was: Any, reading: Any, _untold: str, _now: Any) -> Any:
