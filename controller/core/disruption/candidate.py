@@ -12,6 +12,7 @@ from controller.core.context.memory_updates import failure_of
 from controller.core.context.planning_context import once_per_context
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.core.model.tag_values import next_minute
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -94,7 +95,7 @@ def _is_repeated(context: PlanningContext, name: str, record: DisruptionRecord) 
         members = (one for one in context.observed.owned if one.name == name)
         if any(record.is_in_progress(one.instance, context.now) for one in members):
             return False
-    is_latest = failure.at > record.acted_at - timedelta(minutes=1)
+    is_latest = failure.at > next_minute(record.acted_at) - timedelta(minutes=1)
     return is_latest and is_repeated(record.reason, failure)
 
 

@@ -10,6 +10,7 @@ from controller.core.audit.known_vms import ALL_FIELDS, failure_identity
 from controller.core.audit.mentions import by_vm
 from controller.core.audit.records import REFUSED
 from controller.core.disruption.disruption_records import records_by_name
+from controller.core.model.tag_values import next_minute
 from controller.core.status.problems import failure_of
 from controller.formats.documents.observation import patches_entry
 from controller.formats.text import time_text
@@ -91,7 +92,9 @@ def with_patch_results(known: KnownFleet, observed: Observed) -> tuple[KnownFlee
     for member in (one for one in observed.owned if one.name in records and one.name in known.vms):
         record = records[member.name]
         if result := record.patch_result(member.instance):
-            identity = f"{record.acted_at} {result.status} {result.installed} {result.failed}"
+            # Other processes know only the stored minute.
+            requested = record.acted_at and next_minute(record.acted_at)
+            identity = f"{requested} {result.status} {result.installed} {result.failed}"
             if identity != known.vms[member.name].patches:
                 noted[member.name] = replace(known.vms[member.name], patches=identity)
                 rows.append({"target": member.name, **patches_entry(result)})
