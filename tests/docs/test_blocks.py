@@ -24,7 +24,7 @@ from tests.docs.commands import lines_of, mistakes
 from tests.docs.guides import SAVED, STEPS
 from tests.docs.pages import DOCS, PAGES, ROOT, Block, blocks, name_of
 from tests.docs.test_quickstart import PASTED
-from tests.docs.transcripts import PRINTS, RUNS, environment
+from tests.docs.transcripts import RUNS, environment
 from tests.features.shared_settings.examples import spec
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.preloaded_program import preloaded
@@ -35,7 +35,7 @@ CLIENTS = "docs/emulator/clients.md"
 """``tests/deploy/test_wheel.py`` runs its Python, and ``make clients`` its JavaScript and Terraform. The page says
 that the other two are untested."""
 CLIENT_LANGUAGES = ["python", "python", "javascript", "hcl", "go", "csharp"]
-RUN_ELSEWHERE = {RUNS, PRINTS, PASTED, SAVED, STEPS}
+RUN_ELSEWHERE = {RUNS, PASTED, SAVED, STEPS}
 SHELLS = ("sh", "bash", "console")
 READY = {"url", "caFile", "subscription", "tenant", "location"}
 DIAGRAMS = ("docs/development/architecture.md",)

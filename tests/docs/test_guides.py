@@ -11,6 +11,7 @@ from providers.simulated.region_file import encode
 from tests.cli.commands.test_azure_commands import serving
 from tests.docs.guides import follow, saved_files
 from tests.docs.pages import DOCS, ROOT
+from tests.harness.thorough import THOROUGH
 from tests.importing.existing_sets import Shop
 from tests.importing.test_image_drift_story import create_drifted_vms
 
@@ -18,9 +19,10 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 GUIDES = DOCS / "guides"
+IN_REAL_TIME = ["on-call"] if THOROUGH else []
 
 
-@pytest.mark.parametrize("guide", ["gateway", "spot-workers", "stateful", "take-over"])
+@pytest.mark.parametrize("guide", ["gateway", "on-call", "spot-workers", "stateful", "take-over"])
 def test_examples_are_the_files_of_the_guide(guide: str) -> None:
     """A guide shows exactly the files of its folder in ``examples``."""
     folder = ROOT / "examples" / guide
@@ -31,7 +33,7 @@ def test_examples_are_the_files_of_the_guide(guide: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("guide", ["gateway", "gitops", "spot-workers", "stateful"])
+@pytest.mark.parametrize("guide", ["gateway", "gitops", "spot-workers", "stateful", *IN_REAL_TIME])
 def test_guide_works(guide: str, tmp_path: Path) -> None:
     """In an empty directory, the commands print what the guide shows."""
     follow(GUIDES / f"{guide}.md", tmp_path)

@@ -8,7 +8,6 @@ import pytest
 
 from tests.docs.pages import Block
 from tests.docs.transcripts import (
-    PRINTS,
     RUNS,
     copy_specs,
     exchanges,
@@ -33,15 +32,6 @@ def test_transcript_is_real(block: Block, tmp_path: Path) -> None:
         assert matches(printed, exchange.lines), f"$ {exchange.command}\n{printed}"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("block", marked(PRINTS), ids=name_of)
-def test_excerpt_is_real(block: Block, tmp_path: Path) -> None:
-    """An excerpt is part of the output of its command, line by line."""
-    printed = run(block.argument, copy_specs(tmp_path))
-    lines = ("…", *block.text.splitlines(), "…")
-    assert matches(printed, lines), printed
-
-
 @pytest.mark.parametrize(
     ("printed", "lines", "equal"),
     [
@@ -62,8 +52,7 @@ def test_matching(printed: str, lines: tuple[str, ...], equal: bool) -> None:
 
 
 def test_blocks_are_found() -> None:
-    """The pages have transcripts and an excerpt, so that a lost mark does not go unnoticed."""
+    """The pages have transcripts, so that a lost mark does not go unnoticed."""
     commands = [one for block in marked(RUNS) for one in exchanges(block)]
     assert len(commands) >= 5
     assert all(one.command for one in commands)
-    assert marked(PRINTS)

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 RUNS = "runs"
-PRINTS = "prints"
 SECONDS = 240
 """Ends a command that hangs. On a slow, busy machine a simulated day takes more than a minute."""
 
