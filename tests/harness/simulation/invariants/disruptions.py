@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
+from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
@@ -150,7 +151,10 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         else {one.action}
     )
     is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
-    has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_voter)
+    # A lock would keep a substitute for good, so VMs are restarted without one: docs/concepts/disruptions.md.
+    is_locked = deletion_lock(one.fleet.ref.id, truth.world.region.world.own_locks) is not None
+    is_alone = is_voter or (is_locked and one.fleet.update.max_unavailable is None)
+    has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_alone)
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     # VMs that are missing for good use up ``maxUnavailable``.
