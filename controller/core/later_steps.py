@@ -78,11 +78,16 @@ _WITHOUT_EFFECT = ("labels", "tags", "source", "revision", "deletion_policy", "m
 """Fields of a fleet that lead to no creation or deletion once it has all its VMs."""
 
 
-def with_later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Plan:
-    """Return the plan with the creations and deletions of later passes in ``later``."""
+def with_later_steps(
+    fleet: Fleet, observed: Observed, memory: Memory, plan: Plan, *, resumes: bool = True
+) -> Plan:
+    """Return the plan with the creations and deletions of later passes in ``later``.
+
+    ``resumes``: paused rollouts count as resumed, because the spec leads to their replacements. An action does not.
+    """
     if is_complete(fleet, observed, plan):
         return plan
-    steps = tuple(later_steps(fleet, observed, memory, plan))
+    steps = tuple(later_steps(fleet, observed, memory, plan, resumes=resumes))
     return replace(plan, later=steps) if steps else plan
 
 
@@ -101,7 +106,9 @@ def is_complete(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     return fleet == replace(plain, **{name: getattr(fleet, name) for name in _WITHOUT_EFFECT})
 
 
-def later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Step]:
+def later_steps(
+    fleet: Fleet, observed: Observed, memory: Memory, plan: Plan, *, resumes: bool = True
+) -> Iterator[Step]:
     """Yield the creations and deletions of the passes that follow a plan."""
     fleet = with_interventions(fleet, observed.scale_set)
     if _next_pass_at(fleet, observed, plan, is_long=False) is None and not _has_replacements(plan):
@@ -116,7 +123,7 @@ def later_steps(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) ->
     fleet, observed = _without_waits(fleet), _without_load_balancers(fleet, observed)
     observed = _without_waves(observed)
     lacks_capacity = False
-    for following in _plans(fleet, observed, memory, plan):
+    for following in _plans(fleet, observed, memory, plan, resumes=resumes):
         lacks_capacity |= not plan.steps and any(one.reason in CAPACITY for one in plan.blocked)
         plan = following
         for step in plan.steps:
@@ -153,7 +160,9 @@ def _without_load_balancers(fleet: Fleet, observed: Observed) -> Observed:
     return replace(observed, backend_pools=dict.fromkeys(ids, BackendPool({})))
 
 
-def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iterator[Plan]:
+def _plans(
+    fleet: Fleet, observed: Observed, memory: Memory, plan: Plan, *, resumes: bool = True
+) -> Iterator[Plan]:
     """Yield the plan of each later pass. Times in which nothing happens are skipped."""
     size = max(len(observed.members), plan.desired)
     forecast: set[str] = set()
@@ -167,7 +176,8 @@ def _plans(fleet: Fleet, observed: Observed, memory: Memory, plan: Plan) -> Iter
         is_repeated = bool(plan.steps) and following.steps == plan.steps and not plan.operations
         is_stopped = is_repeated or (when is None and not _is_moving(observed, following))
         remaining = None
-        if _has_replacements(following) and (is_stopped or is_long):
+        is_paused = not resumes and any(one.state == "Paused" for one in following.rollouts)
+        if _has_replacements(following) and (is_stopped or is_long) and not is_paused:
             context = observe_context(fleet, observed, memory, observed.observed_at)
             remaining = plan_remaining(context, following, forecast)
             forecast.update(step.instance for step in (remaining.creates if remaining else ()))
@@ -308,11 +318,16 @@ def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
     warm = record.read_entries(observed, dict(plan.records))
     stopping = {serial for serial, one in warm.items() if one.stage is WarmStage.DEALLOCATING}
     for member in observed.members:
+        # Otherwise a rollout would count it as failed when time passes.
+        is_initializing = member.instance.health is Health.INITIALIZING
         if member.name not in starting:
-            yield member
+            healthy = is_initializing and replace(member.instance, health=Health.HEALTHY)
+            yield replace(member, instance=healthy) if healthy else member
             continue
+        reports_health = member.name in pools and has_health_extension(pools[member.name].template)
         instance = replace(
             member.instance,
+            health=Health.HEALTHY if reports_health else member.instance.health,
             provisioning_state=ProvisioningState.SUCCEEDED,
             power_state=PowerState.DEALLOCATED
             if serial_of(member.name) in stopping

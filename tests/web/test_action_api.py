@@ -196,6 +196,30 @@ def test_actions_on_single_vms(tmp_path: Path) -> None:
     run_site(tmp_path, story, Access(token_file(tmp_path)), replicas=3)
 
 
+def test_plans_during_a_rollout(tmp_path: Path) -> None:
+    """A paused rollout adds nothing to the plans of actions, and a VM that is still starting is not shown as failing."""
+
+    async def story(site: Site) -> None:
+        site.edit("version: latest", "version: 2.0.0")
+        await site.setup.until(lambda: len(site.vms()) == 4)
+        await site.setup.until(lambda: len(site.vms()) == 3)
+        await site.setup.host.sleep(120)
+        assert symbols(await site.call("rollout-pause")) == []
+        assert (await site.api("rollout-resume"))[1]["plan"]["destroy"] == 2
+        assert (await site.api("scale", min=4, **{"for": "1h"}))[1]["plan"]["destroy"] == 0
+        await site.call("rollout-undo")
+        await site.setup.until(lambda: len(site.vms()) == 4)
+        plan = (await site.api("scale", min=4, **{"for": "1h"}))[1]["plan"]
+        assert (plan["add"], plan["destroy"]) == (1, 1), plan
+        await site.setup.host.sleep(600)
+        await site.call("rollout-restart")
+        assert (await site.call("rollout-promote"))["plan"]["destroy"] == 3
+
+    update = "  update: {steps: [{members: 1, bakeMinutes: 60}]}\n"
+    edit = ("  template:", f"{update}  template:\n    health: {{protocol: tcp, port: 80}}")
+    run_site(tmp_path, story, Access(token_file(tmp_path)), replicas=3, edit=edit)
+
+
 def test_confirmation_waits_for_a_deletion(tmp_path: Path) -> None:
     """While a batch deletion runs, the scale set is not written, and the same ticket works afterwards."""
 

@@ -132,11 +132,11 @@ def approve(fleets: Sequence[Fleet], tokens: Sequence[str], printer: Printer) ->
     return tuple(replace(fleet, approval=given[fleet.title] or fleet.approval) for fleet in fleets)
 
 
-def with_later_passes(fleet: Fleet, report: PassReport) -> PassReport:
+def with_later_passes(fleet: Fleet, report: PassReport, *, resumes: bool = True) -> PassReport:
     """Return the report with the steps of later passes in its plan."""
     if report.plan is None or report.observed is None:
         return report
-    plan = with_later_steps(fleet, report.observed, report.memory, report.plan)
+    plan = with_later_steps(fleet, report.observed, report.memory, report.plan, resumes=resumes)
     if (prices := configured_prices()) is not None:
         plan = with_cost(prices, fleet, report.observed, plan)
     return replace(report, plan=plan)

@@ -210,7 +210,7 @@ class DaemonActions:
         observed, plan = report.observed, report.plan
         if observed is None or plan is None:
             raise ActionError("the fleet was not observed")
-        whole = partial(with_later_steps, fleet, observed, report.memory, plan)
+        whole = partial(with_later_steps, fleet, observed, report.memory, plan, resumes=False)
         return PlanView(
             await self._service.host.run_in_thread(whole), ObservedFleet(fleet, observed)
         )
