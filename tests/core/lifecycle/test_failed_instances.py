@@ -401,7 +401,7 @@ def test_held_vms_using_quota_are_started(hold: Hold | None, quota: int, *, help
 
 
 @pytest.mark.parametrize("age", [timedelta(minutes=10), timedelta(days=10)])
-def test_evicted_vms_that_are_not_wanted_get_no_hold(age: timedelta) -> None:
+def test_unwanted_evicted_vms_get_no_hold(age: timedelta) -> None:
     """With no replicas, the scale-in deletes VMs that were all evicted at once, however young they are."""
     evicted = [a_member(serial, **EVICTED, created_at=NOW - age) for serial in (1, 2, 3)]
     made = plan(a_fleet(0), observed(evicted), Memory(), NOW)

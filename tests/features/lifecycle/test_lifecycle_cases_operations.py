@@ -368,7 +368,7 @@ del slower  # or pytest would collect it a second time
 
 
 @pytest.mark.parametrize("is_asked", [False, True], ids=["operation", "request"])
-def test_unapproved_scale_in_leaves_no_vm_drained(*, is_asked: bool) -> None:
+def test_unapproved_scale_in_leaves_none_drained(*, is_asked: bool) -> None:
     """A VM that was drained for a restart gets its traffic back, although a scale-in that waits for approval has chosen it."""
     web = RunningFleet(replicas=16, update=quick(), drain={"timeoutMinutes": 5})
     web.missing = 1
@@ -383,7 +383,7 @@ def test_unapproved_scale_in_leaves_no_vm_drained(*, is_asked: bool) -> None:
     assert web.serving == set(web.vms)
 
 
-def test_two_voters_get_a_rollout_but_no_restart() -> None:
+def test_two_voters_get_no_restart() -> None:
     """An operation that a group of two can never afford is reported as such, and does not keep a rollout from its place."""
     web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"}, update=quick())
     web.edit(operations=[PATCHES])
