@@ -219,7 +219,9 @@ def _of_former_name(
         *(key_of_pool(other.name) for other in context.fleet.pools),
         *(key_of_pool(member.pool or "") for member in context.observed.managed),
     }
-    former += [known[key] for key in known if own and key not in in_use]
+    # VMs that have lost their tags will come back with the former name.
+    has_vms = own or context.unclaimed
+    former += [known[key] for key in known if has_vms and key not in in_use]
     version, origin = versions.version_of(pool), _origin(pool.template.document)
     unedited = [progress for progress in former if versions.has_digest(version, progress.target)]
     shown = {_origin(member.instance.document or {}) for member in own} - {""}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -408,3 +408,17 @@ def test_successor_follows_renamed_pool(image: str) -> None:
     assert web.preview().plan.approval is None
     web.converge()
     assert web.images == {OLD: 1, image: 2}
+
+
+def test_rename_while_vms_lack_tags() -> None:
+    """A pool that is renamed and edited while its VMs have lost their tags gets its rollout when they have them back."""
+    web = RunningFleet(update=quick(), **pools(a=2))
+    before = dict(web.vms)
+    for record in before.values():
+        web.region.world.store(replace(record, tags={}))
+    web.edit(**pools(NEW, b=2))
+    web.run(5)
+    for record in before.values():
+        web.region.world.store(record)
+    web.converge()
+    assert web.images == {NEW: 2}
