@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -161,6 +162,29 @@ def test_confirmation_at_any_replica(tmp_path: Path) -> None:
         assert [one["by"] for one in holder.setup.lines.named("action")] == ["ana"]
 
     run_cluster(tmp_path, story, web=14)
+
+
+def test_pause_outlasts_its_holder(tmp_path: Path) -> None:
+    """A pause of a read-only spec through another replica's API is carried out by the holder, and the next holder keeps it."""
+
+    async def story(cluster: Cluster) -> None:
+        holder, other = await cluster.start("ann"), await cluster.start("ben")
+        spec = tmp_path / "specs" / "web.yaml"
+        spec.chmod(0o444)
+        path, token = "/api/v1/fleets/web/actions/pause", {"Authorization": f"Bearer {ANA}"}
+        assert (await other.request("POST", path, json={})).status == 401
+        plan = await other.request("POST", path, json={"reason": "night"}, headers=token)
+        ticket = {"ticket": json.loads(plan.page)["ticket"]}
+        assert (await other.request("POST", path, json=ticket, headers=token)).status == 200
+        assert [one.get("by") for one in holder.setup.lines.named("action")] == [None, "ana"]
+        await holder.stop()
+        cluster.spec("web", 2)
+        await cluster.host.sleep(REBALANCED_SECONDS)
+        report = other.setup.state("web").last_plan_report
+        assert (other.fleets, len(report.observed.members)) == (["web"], 1)
+        assert "the fleet is paused by ana: night" in report.plan.notes
+
+    run_cluster(tmp_path, story, web=1)
 
 
 def test_holder_authorizes_actions(tmp_path: Path) -> None:
