@@ -5,11 +5,12 @@ from __future__ import annotations
 import ast
 import re
 import sys
+import tomllib
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 
 from controller.engine.setup.preloading import OF_DAEMON
-from tests.harness.source_files import ROOT, Import, Source, package, sources, spelled
+from tests.harness.source_files import OWN_PACKAGES, ROOT, Import, Source, package, sources, spelled
 
 PRODUCT = tuple(
     one for one in sources("controller", "providers") if one.name != "controller.__main__"
@@ -345,6 +346,16 @@ def test_declared_packages_are_known() -> None:
     declared = set(re.findall(r'^\s*"([a-z0-9-]+)', block, re.MULTILINE))
     names = IMPORTED_AS
     assert {names.get(name, name) for name in declared} == set(OUTSIDE) - {"pytest"}
+
+
+def test_sdist_has_what_tests_read() -> None:
+    """The source distribution includes each package, and each file or folder in the root that a test names."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    included = project["tool"]["hatch"]["build"]["targets"]["sdist"]["include"]
+    ignored = (ROOT / ".gitignore").read_text(encoding="utf-8").replace("/", "").split()
+    texts = "".join(one.text for one in sources("tests"))
+    named = {*OWN_PACKAGES, *re.findall(r"""\bROOT / ["']([\w.-]+)""", texts)}
+    assert named - {*included, *ignored} == set()
 
 
 _WHILE_A_DAEMON_STARTS = {
