@@ -85,13 +85,15 @@ def serving(
 
 
 @contextmanager
-def scripted_daemon(lists: Sequence[Sequence[object]]) -> Iterator[str]:
-    """Answer each request for fleets with the next list, and then with the last one."""
-    left = [list(one) for one in lists]
+def scripted_daemon(lists: Sequence[Sequence[object] | None]) -> Iterator[str]:
+    """Answer each request for fleets with the next list, and then with the last one. None closes the connection."""
+    left = list(lists)
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             items = left.pop(0) if len(left) > 1 else left[0]
+            if items is None:
+                return
             body = json.dumps({"items": items}).encode()
             self.send_response(200)
             self.send_header("Content-Type", "application/json")
@@ -237,7 +239,21 @@ def test_daemon_without_read_specs(shell: Shell) -> None:
             ran = shell.run(*words.split(), "--server", address)
             assert (ran.code, ran.out) == (75, "")
             assert "the specs have not been read yet" in " ".join(ran.err.split())
-        assert shell.run("wait", "web", "--timeout", "0", "--server", address).code == 75
+        ran = shell.run("wait", "web", "--timeout", "0", "--server", address)
+    assert ran.code == 75
+    assert "the specs have not been read yet" in " ".join(ran.err.split())
+
+
+def test_wait_outlasts_the_start_of_a_daemon(shell: Shell) -> None:
+    """``wait`` tries again if it gets no answer, and names the cause when its time is up."""
+    words = ("wait", "--for=create", "--timeout", "0.2", "--server")
+    with scripted_daemon([None, [{"name": "web", "exists": True}]]) as address:
+        assert shell.run(*words, address).code == 0
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        ran = shell.run(*words, f"http://127.0.0.1:{reserved.getsockname()[1]}")
+    assert ran.code == 69
+    assert "waiting for create: cannot connect to the daemon" in " ".join(ran.err.split())
 
 
 def test_unknown_vm_is_an_error(shell: Shell, daemon: str) -> None:

@@ -27,7 +27,8 @@ _HELP = """Wait until fleets meet a condition; without FLEET, all fleets.
 This command changes nothing: a daemon or reconcile has to do the work. If a
 fleet is stalled and needs manual action, or its rollout is rolled back, the
 command fails at once. A rollout is ready after its last bake time, so set a
---timeout that is long enough.
+--timeout that is long enough. A daemon that does not answer yet is tried
+again until then.
 
 \b
 Values of --for:

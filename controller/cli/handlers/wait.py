@@ -130,10 +130,11 @@ async def _until(
     end = clock.elapsed + seconds
     daemon = work.request.server is not None
     interval = DAEMON_INTERVAL_SECONDS if daemon else PROVIDER_INTERVAL_SECONDS
-    while (result := await _first(observe, daemon=daemon)) is None:
+    while isinstance(result := await _first(observe, daemon=daemon), CommandError):
         if clock.elapsed >= end:
-            raise CommandError("the daemon has not read its specs in time", code=Exit.THROTTLED)
-        await clock.sleep(interval)
+            words = f"{_timed_out(work.goal, seconds)}: {result}"
+            raise CommandError(words, hint=result.hint, code=result.code)
+        await clock.sleep(min(interval, end - clock.elapsed))
     if not result.items:
         raise CommandError("no fleets found")
     while rest := work.evaluate(result, clock.now):
@@ -147,13 +148,13 @@ async def _until(
 
 async def _first(
     observe: Callable[[], Awaitable[ViewResult]], *, daemon: bool
-) -> ViewResult | None:
-    """Return None if a daemon has just started and does not know its fleets yet."""
+) -> ViewResult | CommandError:
+    """Return the error if a daemon may still be starting: it does not answer, or does not know its fleets yet."""
     try:
         return await observe()
     except CommandError as error:
-        if daemon and error.code == Exit.THROTTLED:
-            return None
+        if daemon and error.code in {Exit.UNREACHABLE, Exit.THROTTLED}:
+            return error
         raise
 
 
@@ -182,5 +183,8 @@ def _time_is_up(
         return "its spec has just changed" if _is_spec_pending(fleet) else goal.now(fleet)
 
     lines = [f"fleet {name}: {reasons.get(name) or state(fleet)}" for name, fleet in rest.items()]
-    spent = human_duration(timeout)
-    return CommandError("\n".join([f"timed out after {spent} waiting for {goal.text}", *lines]))
+    return CommandError("\n".join([_timed_out(goal, timeout), *lines]))
+
+
+def _timed_out(goal: Goal, timeout: float) -> str:
+    return f"timed out after {human_duration(timeout)} waiting for {goal.text}"
