@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from controller.core.model.availability import NOT_SERVING, Phase, classify
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR, created_from
 from controller.core.placement.spread import DeletePreference
-from controller.spec.values import VictimAge, VictimOrder
+from controller.spec.values import SizeAllocation, VictimAge, VictimOrder
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -86,6 +86,12 @@ class VictimSelection:
         """Which VMs go first. With ``autoscale`` the newest, so that a wrong high value does not replace the others."""
         return self.scale_in.age or (VictimAge.NEWEST if self.pool.autoscale else VictimAge.OLDEST)
 
+    @property
+    def keeps_shares(self) -> bool:
+        """Whether the pool uses several sizes by their weights."""
+        is_spread = self.pool.size_allocation is SizeAllocation.CAPACITY_SPREAD
+        return is_spread and len(self.pool.sizes) > 1
+
     @cached_property
     def by_name(self) -> Mapping[str, Member]:
         """The VMs of the pool by name."""
@@ -114,6 +120,11 @@ class VictimRank(NamedTuple):
     age_unknown: bool
     age: float
     name: str
+
+    @property
+    def by_age(self) -> tuple[bool, float, str]:
+        """The rank by age and name alone."""
+        return self.age_unknown, self.age, self.name
 
 
 def preference_of(selection: VictimSelection, member: Member) -> DeletePreference:

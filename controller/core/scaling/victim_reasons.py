@@ -125,8 +125,11 @@ class _Explainer:
             return f"{member.name} {_DEFECTS[quality_of(self._selection, member)]}"
         if rank.preference.cost != next_rank.preference.cost:
             return f"{member.name} has the lowest deletion cost ({rank.preference.cost})"
+        size = member.instance.size
+        if self._selection.keeps_shares and size.lower() != next_member.instance.size.lower():
+            return f"deleting {member.name} ({size}) best keeps the shares of the sizes"
         if rank.size_rank != next_rank.size_rank:
-            return f"{member.name} has the least preferred size ({member.instance.size})"
+            return f"{member.name} has the least preferred size ({size})"
         if (rank.age_unknown, rank.age) != (next_rank.age_unknown, next_rank.age):
             return f"{member.name} is the {self._selection.age.value.lower()}"
         return f"{member.name} is the first by name"

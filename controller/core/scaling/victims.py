@@ -1,8 +1,8 @@
 """Choose the VMs that a scale-in deletes.
 
 The order of importance is that of ``Tier``. Within the last tier the spread stays as even as possible; in the chosen
-domain the criteria are: the priority with too many VMs, the quality, a lower deletion cost, a less preferred size, the
-age, and the name.
+domain the criteria are: the priority with too many VMs, the quality, a lower deletion cost, a less preferred size (with
+CapacitySpread, one that is further above its share), the age, and the name.
 
 VMs that availability or the majority of a quorum needs are found while choosing: they are removed from the candidates,
 and the choice is made again. So VMs that do not serve are deleted instead, whatever the order is.
@@ -20,6 +20,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import spread
 from controller.core.placement.spread import Cell, DeletePreference, cell_of
 from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.scaling import size_shares
 from controller.core.scaling.victim_order import (
     Tier,
     VictimSelection,
@@ -92,8 +93,9 @@ def choose(
         kept |= _check(candidates, (), guards)[0]
     while True:
         candidates = [one for one in selection.members if one.name not in kept]
-        rows = _rows(selection, candidates)
-        cells = _cells(selection, rows, _deletions_left(selection, units, kept))
+        rows, cells = _rows_and_cells(
+            selection, candidates, _deletions_left(selection, units, kept)
+        )
         chosen = _first_in(rows, cells)
         refused, after = _check(chosen, candidates, guards)
         if not refused:
@@ -223,26 +225,34 @@ def _first_in(rows: Mapping[Cell, Sequence[Member]], cells: Iterable[Cell]) -> l
     return members
 
 
-def _cells(
-    selection: VictimSelection, rows: Mapping[Cell, Sequence[Member]], units: int
-) -> tuple[Cell, ...]:
+def _rows_and_cells(
+    selection: VictimSelection, members: Sequence[Member], units: int
+) -> tuple[dict[Cell, list[Member]], tuple[Cell, ...]]:
+    """Return VMs by cell, and the cells that lose one. The shares or the age decide between equal domains too."""
+    rows, order = _rows(selection, members), []
+    if selection.keeps_shares:
+        order = size_shares.deletion_order(selection, rows, units)
+        rows = {}
+        for member in order:
+            rows.setdefault(cell_of(selection.topology, member), []).append(member)
+    elif selection.pool.autoscale is not None:
+        # So a scale-in can undo exactly the scale-out before it.
+        order = sorted(members, key=lambda one: rank_of(selection, one).by_age)
     candidates = {
         cell: [preference_of(selection, one) for one in row] for cell, row in rows.items()
     }
-    if selection.pool.autoscale is not None:
-        candidates = _with_ages(selection, rows, candidates)
-    return _shrink(selection, candidates, units)
+    if order:
+        candidates = _with_places(order, rows, candidates)
+    return rows, _shrink(selection, candidates, units)
 
 
-def _with_ages(
-    selection: VictimSelection,
+def _with_places(
+    order: Sequence[Member],
     rows: Mapping[Cell, Sequence[Member]],
     candidates: Mapping[Cell, Sequence[DeletePreference]],
 ) -> dict[Cell, list[DeletePreference]]:
-    """Let the age decide between equal domains too, so that a scale-in can undo exactly the scale-out before it."""
-    ranks = (rank_of(selection, one) for row in rows.values() for one in row)
-    by_age = sorted(ranks, key=lambda one: (one.age_unknown, one.age, one.name))
-    places = {one.name: place for place, one in enumerate(by_age)}
+    """Add the place of each VM in ``order`` as the last criterion."""
+    places = {one.name: place for place, one in enumerate(order)}
     # The search needs costs that do not fall along a row.
     ages = {cell: accumulate((places[one.name] for one in row), max) for cell, row in rows.items()}
     return {
@@ -268,8 +278,7 @@ def _blocked(
     if missing >= len(members):
         names += [one.name for one in members]
     elif missing > 0:
-        rows = _rows(selection, members)
-        names += [one.name for one in _first_in(rows, _cells(selection, rows, missing))]
+        names += [one.name for one in _first_in(*_rows_and_cells(selection, members, missing))]
     for name in dict.fromkeys(names):
         blocker = kept[name]
         yield Blocked(blocker.reason, blocker.detail, name, blocker.until)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 from itertools import product
@@ -12,7 +13,15 @@ import pytest
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.spec.values import Placement, ScaleIn, SizeChoice, Spot, VictimAge, VictimOrder
+from controller.spec.values import (
+    Placement,
+    ScaleIn,
+    SizeAllocation,
+    SizeChoice,
+    Spot,
+    VictimAge,
+    VictimOrder,
+)
 from providers.base import Extension, Health, PowerState, Priority, ProvisioningState
 from tests.harness.builders import (
     D2AS,
@@ -86,6 +95,43 @@ def test_less_preferred_size_first(size: str) -> None:
     pair = [a_member(1, size=D2S.lower()), a_member(2, size=size)]
     made = shrunk(pair, 1, pools=(pool,))
     assert reasons(made) == {"web-000002": f"web-000002 has the least preferred size ({size})"}
+
+
+def with_shares(
+    replicas: int, zones: list[list[str]], weight: int = 1
+) -> tuple[Plan, list[Member]]:
+    """A plan under CapacitySpread for VMs of these sizes in each zone, and the VMs that it leaves."""
+    places = [(str(zone), size) for zone, sizes in enumerate(zones, 1) for size in sizes]
+    members = [a_member(serial, zone, size=size) for serial, (zone, size) in enumerate(places, 1)]
+    sizes = (SizeChoice(D2S, 0, weight), SizeChoice(D2AS, 1))
+    pool = a_pool(replicas, sizes=sizes, size_allocation=SizeAllocation.CAPACITY_SPREAD)
+    placement = Placement(zones=tuple(sorted({zone for zone, _ in places})))
+    made = shrunk(members, replicas, pools=(pool,), placement=placement)
+    return made, [one for one in members if one.name not in reasons(made)]
+
+
+@pytest.mark.parametrize(
+    ("zones", "weight", "left"),
+    [
+        ([[D2S, D2AS] * 3], 1, {D2S: 2, D2AS: 2}),
+        ([[D2S, D2AS] * 3], 3, {D2S: 3, D2AS: 1}),
+        ([[D2S, D2AS, D2S], [D2AS, D2S, D2AS], [D2S, D2AS, D2S]], 1, {D2S: 2, D2AS: 2}),
+        ([[D2AS, D2AS], [D2S, D2S], [D2S, D2S]], 1, {D2S: 2, D2AS: 2}),
+        ([[D2S, D2S], [D2S, D2S], [D2AS, D2AS]], 1, {D2S: 2, D2AS: 2}),
+        ([[D2S, D2S, D2S, D2AS, "Standard_F2s_v2"]], 1, {D2S: 3, D2AS: 1}),
+    ],
+)
+def test_scale_in_keeps_shares(zones: list[list[str]], weight: int, left: dict[str, int]) -> None:
+    """Under CapacitySpread, a scale-in keeps the shares of the sizes, in one zone and among equally full ones."""
+    made, members = with_shares(4, zones, weight)
+    assert Counter(one.instance.size for one in members) == left
+    assert not any("least preferred" in why for why in reasons(made).values())
+
+
+def test_spread_counts_more_than_shares() -> None:
+    """The fullest zone loses a VM, even if it has only the size that is below its share."""
+    _, members = with_shares(6, [[D2AS] * 3, [D2S] * 2, [D2S] * 2])
+    assert Counter(one.instance.zone for one in members) == {"1": 2, "2": 2, "3": 2}
 
 
 def test_vm_being_created_is_deleted_first() -> None:
