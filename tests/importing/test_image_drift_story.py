@@ -71,7 +71,9 @@ def test_three_images_become_one(shell: Shell) -> None:
         )
         run("reconcile", "specs")
         assert "0001-com-ubuntu-server-jammy -> ubuntu-24_04-lts" in said("explain", "sim/sim-4")
-        assert "0 to destroy" in said("reconcile", "specs", "--dry-run")
+        plan = said("reconcile", "specs", "--dry-run")
+        assert "0 to destroy" in plan
+        assert [name for name in IMAGES if name in plan] == DIFFERING
         assert "not possible: all its VMs are adopted" in said("rollout", "restart", "sim")
 
         spec.write_text(spec.read_text() + "  adoptionPolicy: Replace\n")

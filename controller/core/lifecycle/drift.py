@@ -61,7 +61,7 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     matching: dict[tuple[int, int], bool] = {}
     for member in context.by_phase.active:
         pool = context.pools[member.name]
-        if member.adopted and context.fleet.replaces_adopted:
+        if member.adopted:
             if fields := of_adopted(context.fleet, pool, member):
                 found.append(MemberDrift(member.name, member.fingerprint or "", fields))
             continue
