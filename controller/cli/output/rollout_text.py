@@ -146,11 +146,9 @@ def _work_lines(found: RolloutStatus, screen: Screen) -> Iterator[str]:
     for one in sorted(begun, key=lambda one: one.instance):
         done = disruption_notes.done_to(one)
         sign = {"deleted": "-", "replaced": "-/+"}.get(done, "~")
-        words = (
-            "back into service"
-            if one.stage is Stage.RESTORING
-            else _TENSES.get(one.stage, "") + done
-        )
+        is_only_drain = one.stage is Stage.DRAINING and one.action is Action.DRAIN
+        tense = "being " if is_only_drain else _TENSES.get(one.stage, "")
+        words = "back into service" if one.stage is Stage.RESTORING else tense + done
         yield row(sign, members[one.instance], one.stage, words)
         yield screen.wrap(one.why + _waits(one, now, "; "), _DETAIL)
         if one.stage is not Stage.RESTORING and (successor := members.get(one.successor)):
@@ -181,10 +179,10 @@ def _last_lines(found: RolloutStatus) -> Iterator[str]:
         yield f"no rollouts, because {why}: edits of the template reach only new VMs"
     if any(one.idle and one.outdated for one in plan.rollouts):
         yield f"outdated VMs are only reported; to replace them: {suggest('rollout restart', fleet.title)}"
-    if plan.rollouts and any(
-        one.pause is Pause.ASKED for one in advance.advance(found.context).values()
-    ):
-        yield f"paused by a person; to continue: {suggest('rollout resume', fleet.title)}"
+    paused = [one for one in advance.advance(found.context).values() if one.pause is Pause.ASKED]
+    if plan.rollouts and paused:
+        why = "as a precaution" if any(one.is_pause_assumed for one in paused) else "by a person"
+        yield f"paused {why}; to continue: {suggest('rollout resume', fleet.title)}"
     if any(one.state == "Waiting" and (one.outdated or one.proving) for one in plan.rollouts):
         yield f"to start it without waiting for other fleets: {suggest('rollout promote', fleet.title)}"
     if failed := next((one for one in plan.rollouts if one.is_rolled_back), None):

@@ -9,6 +9,7 @@ from controller.core.disruption import pace
 from controller.core.lifecycle import naming_record as naming
 from controller.core.model import interventions, manager, serials, tag_values, tags, young_spot
 from controller.core.model.observed import Serials
+from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import parse_serials
 
 if TYPE_CHECKING:
@@ -72,12 +73,10 @@ def after_pass(
     found = _found(observed)
     current = parse_serials(found.get(tags.SERIALS))
     has_records = plan.leaving is not None or plan.rollout is not None or plan.records
-    if (
-        not observed.exists
-        or (current is None and not has_records)
-        or naming.refusal(fleet, observed)
-    ):
+    if not observed.exists or naming.refusal(fleet, observed):
         return None
+    if current is None and not has_records:
+        return _after_first_adoption(fleet, observed, plan)
     written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
     if current is None:
         # The tags were removed. Without the numbers, each pass would take the records for lost as well.
@@ -88,6 +87,15 @@ def after_pass(
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
     written = _finished(_with_expired_entries(written, found, now), plan)
     return written if written != dict(found) else None
+
+
+def _after_first_adoption(fleet: Fleet, observed: Observed, plan: Plan) -> dict[str, str] | None:
+    """Name the fleet on a scale set of another tool. Without any tag of Evenkeel, a later loss of the tags would not show."""
+    found = _found(observed)
+    is_first = not observed.managed and any(step.reason is Reason.ADOPT for step in plan.steps)
+    if not is_first or tags.FLEET in found or len(found) >= tags.TAG_LIMIT:
+        return None
+    return {**found, tags.FLEET: fleet.name}
 
 
 def _with_expired_entries(

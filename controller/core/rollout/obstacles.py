@@ -22,13 +22,15 @@ _PAUSES = {
     Pause.NEEDS_REPLACEMENT: "it is paused, because Azure refused a change in place; set update.replace to Always",
     Pause.ROLLBACK_FAILED: "the rollback is paused, because VMs with the earlier template have failed, too",
 }
+_ASSUMED_PAUSE = "it is paused, because the scale set lacked the tags of Evenkeel, which may have recorded a pause or an undo"
 
 
 def pause_of(progress: Progress | None) -> Blocked | None:
     """Say that a rollout is paused, and why; None if it is not."""
-    return (
-        Blocked(Prevented.PAUSED, _PAUSES[progress.pause]) if progress and progress.pause else None
-    )
+    if progress is None or progress.pause is None:
+        return None
+    words = _ASSUMED_PAUSE if progress.is_pause_assumed else _PAUSES[progress.pause]
+    return Blocked(Prevented.PAUSED, words)
 
 
 def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:

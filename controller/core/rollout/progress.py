@@ -46,6 +46,7 @@ _FIELDS = {
     "n": "",
     "u": "",
     "i": "",
+    "l": "",
 }
 
 
@@ -99,6 +100,7 @@ class Progress:
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
+        is_pause_assumed: Nobody is known to have asked for the pause: a request may have been lost with the tags.
         baseline: Identifies the template that adopted VMs are taken to have; empty if none takes part.
         waits: Why it may not begin before other fleets are done. This is not stored.
     """
@@ -124,6 +126,7 @@ class Progress:
     is_followed: bool = False
     waits: Blocked | None = None
     baseline: str = ""
+    is_pause_assumed: bool = False
 
     @property
     def text(self) -> str:
@@ -145,6 +148,7 @@ class Progress:
         }
         more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
+        flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     @property
@@ -221,6 +225,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         is_undone="u" in more,
         is_followed="i" in more,
         baseline=more.get("a", ""),
+        is_pause_assumed="l" in more,
     )
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.context import hook_answers
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
+from controller.core.model.events import EventReason
 from controller.core.model.phrases import counted, time_of_day
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
@@ -236,6 +237,8 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
     state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
     shown = WAITING if progress.waits and not is_empty else word(state)
     cause = "Failed" if is_rollback and not progress.is_undone else ""
+    if progress.is_pause_assumed:
+        cause = EventReason.TAGS_LOST.value
     return PoolRollout(
         fleet=context.fleet.title,
         pool=pool.name,

@@ -324,9 +324,57 @@ def test_lost_tags_replace_nothing(command: str) -> None:
     web.write_tags({})
     web.run(30)
     assert (web.sent("create", "delete"), web.rollout.state) == ([], "Paused")
+    assert "paused, because the scale set lacked the tags" in web.said
     web.command("resume")
     web.converge()
     assert web.images == {NEW: 4}
+
+
+def in_foreign_set(storage: Sequence[dict[str, Any]], **spec: Any) -> RunningFleet:
+    """A fleet without ``update`` that has adopted three VMs in a scale set which another tool has created."""
+    web = RunningFleet(replicas=0, **spec)
+    for name, zone, own in zip(NAMES, "123", storage, strict=True):
+        create_by_hand(web, name, zone, own)
+    web.write_tags({"team": "shop"})
+    web.new_process()
+    web.edit(replicas=3, adopt=NAMES)
+    web.run(3)
+    web.forget()
+    return web
+
+
+def test_first_rollout_is_not_paused() -> None:
+    """In a scale set of another tool, adding ``update`` and the policy in one edit replaces the VM that differs."""
+    web = in_foreign_set([image("0.9.0"), {}, {}])
+    web.edit(update=quick(), adoptionPolicy="Replace")
+    web.converge()
+    assert (web.names("delete"), web.tags["team"]) == (["anna"], "shop")
+
+
+def test_pause_before_first_vm_outlasts_the_tags() -> None:
+    """A pause holds when the tags are lost while all VMs are adopted; a person's next pause is not blamed on the loss."""
+    web = in_foreign_set([image("0.9.0"), {}, {}])
+    web.edit(update=quick(), adoptionPolicy="Replace")
+    web.command("pause")
+    web.run(5)
+    web.write_tags({})
+    web.run(30)
+    assert (web.sent("create", "delete"), web.rollout.state) == ([], "Paused")
+    assert "lacked the tags" in web.rollout.waits
+    web.command("resume")
+    web.command("pause")
+    web.run(1)
+    assert web.rollout.waits == "it is paused"
+
+
+def test_drift_does_not_depend_on_the_policy() -> None:
+    """Without the policy, the plan also names a VM with another kind of image, and one that lacks a disk."""
+    disks = template(dataDisks=[{"lun": 0, "sizeGiB": 32}])
+    web = in_foreign_set(
+        [{}, {"imageReference": {"id": GALLERY_IMAGE}}, {"dataDisks": []}], template=disks
+    )
+    assert [one.instance for one in web.plan.drift] == NAMES[1:]
+    assert "bert, web-000900 differ from the template" in web.said.replace(" and ", ", ")
 
 
 def test_policy_begins_with_the_first_step() -> None:
