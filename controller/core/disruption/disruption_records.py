@@ -83,7 +83,7 @@ class DisruptionRecord:
         reason: None for entries of newer versions, which have no effect and are written again as ``unknown``.
         waits: It is only requested.
         action: What is done.
-        sent: How many requests of a change in place were accepted.
+        sent: How many requests of a change in place were accepted. For a drain alone, 1 when its hooks have ended it.
         drained_at: When its drain began.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
         stays_drained: A person drained it before the action was requested, so it stays drained afterwards.

@@ -98,6 +98,12 @@ def draining(
             state, waits=after_drain(context, member, record, state.calls, was_down=was_down)
         )
     is_known = all(hook_answers.last_answer(context.memory, call) for call in state.calls)
+    if record.action is Action.DRAIN and context.fleet.drain and context.fleet.drain.hooks:
+        # Commands that only read call no hooks. For them, the record has the result of the last calls.
+        if is_known:
+            record = replace(record, sent=int(state.waits is None))
+        elif record.sent:
+            state = replace(state, waits=None)
     return replace(record, is_provisional=False) if is_known else record, state
 
 

@@ -191,6 +191,20 @@ def test_drain_lasts_until_it_is_cancelled(shell: Shell) -> None:
     assert (fleet.status()["available"], fleet.work()) == (3, [])
 
 
+def test_end_of_a_drain_is_shown_without_a_daemon(shell: Shell) -> None:
+    """``rollout status`` calls no hook, and shows what it has answered to the last ``reconcile``."""
+    fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 30, hooks: [worker]}")
+    shell.write("done.yaml", "hooks: {worker: {command: ['true']}}")
+    shell.write("busy.yaml", "hooks: {worker: {command: [sh, -c, 'exit 75']}}")
+    assert shell.run("drain", "web/web-000001").code == 0
+    shell.run("--config", "done.yaml", "reconcile", PATH, "--until-converged")
+    assert fleet.work() == [("web-000001", "Drain", "Resting")]
+    assert "be drained" not in shell.run("rollout", "status", "web").out
+    shell.run("--config", "busy.yaml", "reconcile", PATH)
+    assert fleet.work() == [("web-000001", "Drain", "Draining")]
+    assert "being drained" in shell.run("rollout", "status", "web").out
+
+
 def test_drain_without_effect_is_reported(shell: Shell) -> None:
     """Without a load balancer and hooks, the command says that traffic does not stop."""
     shell.converged(replicas=3)
