@@ -61,7 +61,8 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     matching: dict[tuple[int, int], bool] = {}
     for member in context.by_phase.active:
         pool = context.pools[member.name]
-        if member.adopted:
+        is_being_adopted = not member.owned and member.fingerprint is None
+        if member.adopted or is_being_adopted:
             if fields := of_adopted(context.fleet, pool, member):
                 found.append(MemberDrift(member.name, member.fingerprint or "", fields))
             continue
