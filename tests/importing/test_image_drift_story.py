@@ -69,8 +69,9 @@ def test_three_images_become_one(shell: Shell) -> None:
         spec.write_text(
             spec.read_text() + "  update: {maxSurge: 2, steps: [{members: 1, bakeMinutes: 0}]}\n"
         )
-        note = "sim-4, sim-5, sim-6 differ from the template"
-        assert note in said("reconcile", "specs", "--dry-run").replace(" and ", ", ")
+        plan = said("reconcile", "specs", "--dry-run")
+        assert "sim-4, sim-5 differ from the template" in plan.replace(" and ", ", ")
+        assert "sim-6: extension monitor is missing" in plan
         run("reconcile", "specs")
         assert "0001-com-ubuntu-server-jammy -> ubuntu-24_04-lts" in said("explain", "sim/sim-4")
         plan = said("reconcile", "specs", "--dry-run")

@@ -61,9 +61,12 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
     matching: dict[tuple[int, int], bool] = {}
     for member in context.by_phase.active:
         pool = context.pools[member.name]
-        is_being_adopted = not member.owned and member.fingerprint is None
-        if member.adopted or is_being_adopted:
-            if fields := of_adopted(context.fleet, pool, member):
+        if is_from_another_tool(member):
+            fields = of_adopted(context.fleet, pool, member)
+            if not context.fleet.replaces_adopted:
+                # Adoption installs no extensions, so the fleet matches its spec without them. A note names them.
+                fields = tuple(one for one in fields if not one.path.startswith("extensions["))
+            if fields:
                 found.append(MemberDrift(member.name, member.fingerprint or "", fields))
             continue
         fields = _fields(context.fleet, pool, member, _model(pool, member, compared, matching))
@@ -76,6 +79,11 @@ def find_drift(context: PlanningContext) -> tuple[MemberDrift, ...]:
         if older or fields:
             found.append(MemberDrift(member.name, member.fingerprint or "", fields))
     return tuple(found)
+
+
+def is_from_another_tool(member: Member) -> bool:
+    """Whether an active VM was adopted, or is adopted in this pass, without a known template."""
+    return member.adopted or (not member.owned and member.fingerprint is None)
 
 
 def of_adopted(
@@ -111,11 +119,11 @@ def _lacking(template: Template, member: Member) -> Iterator[FieldDrift]:
     )
     if wanted and not found and instance.document is not None:
         yield FieldDrift("storageProfile.dataDisks", f"{len(wanted)} entries", "0 entries")
-    for name in _lacking_extensions(template, member):
+    for name in lacking_extensions(template, member):
         yield FieldDrift(f"extensions[{name}]", "installed", "not installed")
 
 
-def _lacking_extensions(template: Template, member: Member) -> list[str]:
+def lacking_extensions(template: Template, member: Member) -> list[str]:
     """Azure lists only the names of extensions, which each tool chooses itself. So any other one may be that of the template."""
     wanted, found = extensions_in(template), member.instance.extensions
     if found is None or len(found) >= len(wanted):

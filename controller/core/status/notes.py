@@ -9,7 +9,7 @@ from controller.core.cleanup import fleet_deletion, orphan_deletion
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.remaining import is_replaced
-from controller.core.lifecycle import extensions
+from controller.core.lifecycle import drift, extensions
 from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify, is_being_stopped
 from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.phrases import counted, some
@@ -76,6 +76,7 @@ def compute_notes(
         *_unmanaged(context, draft),
         *_not_repaired(context, draft),
         *_extensions(context),
+        *_extensions_of_adopted(context),
         *_spot_mix(context, draft),
         *_drift(context, draft),
         *adopted.notes(context, {one.instance for one in draft.disruptions if is_replaced(one)}),
@@ -360,6 +361,17 @@ def _extensions(context: PlanningContext) -> Iterator[str]:
     if waiting:
         verb = "lacks" if len(waiting) == 1 else "lack"
         yield f"{some(waiting)} {verb} extensions, which can be installed only on running VMs"
+
+
+def _extensions_of_adopted(context: PlanningContext) -> Iterator[str]:
+    """Extensions that adopted VMs lack. If these VMs can be replaced, that is drift instead."""
+    lacking: dict[str, list[str]] = {}
+    for member in () if context.fleet.replaces_adopted else extensions.concerned(context):
+        if drift.is_from_another_tool(member):
+            for name in drift.lacking_extensions(context.pools[member.name].template, member):
+                lacking.setdefault(name, []).append(member.name)
+    for name, names in sorted(lacking.items()):
+        yield f"{some(names)}: extension {name} is missing; Evenkeel installs none on adopted VMs"
 
 
 def _spot_mix(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:

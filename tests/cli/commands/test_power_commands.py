@@ -191,7 +191,7 @@ def test_drain_lasts_until_it_is_cancelled(shell: Shell) -> None:
     assert (fleet.status()["available"], fleet.work()) == (3, [])
 
 
-def test_end_of_a_drain_is_shown_without_a_daemon(shell: Shell) -> None:
+def test_ended_drain_shows_without_daemon(shell: Shell) -> None:
     """``rollout status`` calls no hook, and shows what it has answered to the last ``reconcile``."""
     fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 30, hooks: [worker]}")
     shell.write("done.yaml", "hooks: {worker: {command: ['true']}}")

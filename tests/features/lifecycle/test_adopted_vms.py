@@ -351,7 +351,7 @@ def test_first_rollout_is_not_paused() -> None:
     assert (web.names("delete"), web.tags["team"]) == (["anna"], "shop")
 
 
-def test_pause_before_first_vm_outlasts_the_tags() -> None:
+def test_early_pause_outlasts_the_tags() -> None:
     """A pause holds when the tags are lost while all VMs are adopted; a person's next pause is not blamed on the loss."""
     web = in_foreign_set([image("0.9.0"), {}, {}])
     web.edit(update=quick(), adoptionPolicy="Replace")
