@@ -38,10 +38,14 @@ def fleet_budget(fleet: Fleet) -> Budget:
     surge, given = fleet.update.max_surge, fleet.update.max_unavailable
     pools = [budget_of(fleet, pool) for pool in fleet.pools]
     is_number = surge.number > 0 and not surge.is_percentage
+    missing = sum(one.missing for one in pools)
+    if fleet.identity and given:
+        # The one slot that can always be emptied is one of the fleet, not one of each pool.
+        missing = min(missing, max(1, sum(given.rounded_down(pool.count) for pool in fleet.pools)))
     return _limited(
         fleet,
         surge.number if is_number else sum(one.surge for one in pools),
-        given.number if given and not given.is_percentage else sum(one.missing for one in pools),
+        given.number if given and not given.is_percentage else missing,
     )
 
 

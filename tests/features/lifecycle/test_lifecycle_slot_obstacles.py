@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core.disruption.budget import fleet_budget
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
 from controller.core.stateful import record
@@ -16,7 +17,7 @@ from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import KnownSubnet
 from providers.slots import ResourceRequest
-from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
 pytestmark = pytest.mark.slow
@@ -197,3 +198,14 @@ def test_voters_are_scaled_to_zero(kind: type[RunningFleet]) -> None:
     web.edit(replicas=0)
     web.converge(minutes=30)
     assert web.vms == {}
+
+
+def test_percentage_with_small_pools() -> None:
+    """Pools too small for a percentage of ``maxUnavailable`` empty one slot together, not one each."""
+    web = RunningFleet(
+        identity={"keep": ["address"]}, update=quick(0, maxUnavailable="34%"), **pools(a=2, b=2)
+    )
+    web.missing = 1
+    web.edit(**pools(NEW, a=2, b=2))
+    web.converge()
+    assert (web.images, fleet_budget(web.fleet).missing) == ({NEW: 4}, 1)
