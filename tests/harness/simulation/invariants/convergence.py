@@ -61,7 +61,9 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
     """I16: no VM drifts unless its template was changed, it belongs to another pool than at first, or people created it."""
     for report in reports:
         for one in report.plan.drift if report.plan else ():
-            changed = truth.world.repository.template_changed(one.fingerprint or "")
+            # A VM whose change in place was not completed names each of its templates.
+            fingerprints = (one.fingerprint or "").split(">")
+            changed = any(map(truth.world.repository.template_changed, fingerprints))
             is_moved = one.instance.lower() in truth.moved | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"
