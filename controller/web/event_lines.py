@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from controller.core.status.event_log import LoggedEvent
-    from controller.engine.daemon.state_store import StateSnapshot
+    from controller.engine.daemon.state_store import FleetState, StateSnapshot
 
 MAX_EVENTS = 50
 MAX_LETTERS = 60
@@ -49,12 +49,12 @@ def event_lines(
 ) -> list[EventLine]:
     """Return the newest events, the newest first."""
     newest = sorted(events, key=lambda one: one.last, reverse=True)[:limit]
-    return [EventLine(one, _path(view, one)) for one in newest]
+    states = {state.label: state for state in view.fleets}
+    return [EventLine(one, _path(states.get(one.event.fleet), one)) for one in newest]
 
 
-def _path(view: StateSnapshot, logged: LoggedEvent) -> str:
+def _path(state: FleetState | None, logged: LoggedEvent) -> str:
     event = logged.event
-    state = view.fleet(event.fleet)
     if state is None:
         return ""
     names = [state.label, *([] if event.subject in {state.label, state.name} else [event.subject])]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
 from controller.core.protection.suspension import describe_pause
-from controller.core.rollout.rollout_notes import describe_all
+from controller.core.rollout.rollout_notes import describe, describe_all
 from controller.core.status.inability import DRY_RUN
 from controller.core.status.spec_match import (
     DRAINED,
@@ -203,12 +203,19 @@ def _progress(state: FleetState, plan: Plan) -> FleetHealth:
         message = changes or rollout or replacements
         return FleetHealth(HealthLevel.WARNING, "Not reconciled", message, next_step=next_step)
     if rollout and will_change(plan):
-        if any(one.is_rolled_back for one in plan.rollouts):
-            return FleetHealth(HealthLevel.WARNING, "Rolling back", rollout, next_step=changes)
-        return FleetHealth(HealthLevel.PROGRESSING, "Rolling out", rollout, next_step=changes)
+        return FleetHealth(*_of_rollouts(plan), rollout, next_step=changes)
     if changes:
         return FleetHealth(HealthLevel.PROGRESSING, "Reconciling", changes)
     return _unchanged(state, rollout)
+
+
+def _of_rollouts(plan: Plan) -> tuple[HealthLevel, str]:
+    """Return level and status of a fleet with rollouts whose VMs change. Work that has begun also ends in a pause."""
+    if any(one.is_rolled_back for one in plan.rollouts):
+        return HealthLevel.WARNING, "Rolling back"
+    if all(one.state == "Paused" for one in plan.rollouts if describe(one)):
+        return HealthLevel.WARNING, "Rollout waits"
+    return HealthLevel.PROGRESSING, "Rolling out"
 
 
 def _unchanged(state: FleetState, rollout: str) -> FleetHealth:

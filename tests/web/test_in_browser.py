@@ -217,6 +217,26 @@ def test_changes_appear_without_reload(chromium: Chromium) -> None:
     chromium.run(check())
 
 
+def test_approval_opens_the_changes(chromium: Chromium) -> None:
+    """An open page unfolds its changes when they begin to wait for approval, and keeps what the reader has unfolded."""
+    setup = StateSetup()
+    setup.converge(named_fleet("web", 12))
+    setup.run_pass(named_fleet("web", 13))
+
+    async def check() -> None:
+        async with (
+            served(setup, SteppedClock(setup)) as address,
+            chromium.opened(f"{address}/fleets/web") as page,
+        ):
+            await page.wait_for_selector("#live:not([hidden])")
+            await page.click("#details summary")
+            await setup.observe_again(named_fleet("web", 1))
+            await page.wait_for_selector(".badge.approval")
+            assert await page.locator("#changes[open], #details[open]").count() == 2
+
+    chromium.run(check())
+
+
 def test_typing_filters_fleets(chromium: Chromium) -> None:
     """Typing in the search field hides fleets that do not match, and updates the count."""
     setup = mixed_fleets()

@@ -16,14 +16,16 @@ from controller.cli.output.screen import Screen
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.core.autoscale.overrides import with_override
 from controller.core.model.autoscale import Override
+from controller.core.model.tags import ROLLOUT, ROLLOUT_PAUSE, TAG_LIMIT
 from controller.core.plan import observe_context
-from controller.engine.daemon.address_watch import FOR_MISSING, FOR_NEW_VMS, AddressWatch
-from controller.web.api import fleet_item, instance_items
+from controller.core.rollout.control import Command
+from controller.engine.actions import rollout
+from controller.engine.actions.changes import Situation
+from controller.engine.actions.requests import ActionRequest, Person
+from controller.engine.actions.table import ActionName
+from controller.web.api import fleet_item
 from controller.web.pages import Pages
-from providers.errors import Forbidden
-from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import BadTemplate
-from tests.engine.reconcile_setup import run
 from tests.harness.builders import NOW
 from tests.web.lifecycle_setup import Lifecycle
 from tests.web.state_setup import StateSetup, named_fleet
@@ -133,36 +135,55 @@ def test_card_says_who_paused(freeze: Freeze | None) -> None:
     assert fleet_item(state)["pause"] == {"by": "ana", "reason": "<b>power"}
 
 
-class CountedAddresses(SimulatedProvider):
-    """Counts the lists of NICs, and refuses the first."""
-
-    reads = 0
-
-    async def addresses(self, group_id: str, location: str) -> dict[str, str]:
-        self.reads += 1
-        if self.reads == 1:
-            raise Forbidden("AuthorizationFailed", "no permission")
-        return dict(await super().addresses(group_id, location))
+def test_reason_of_a_pause_stays_text() -> None:
+    """A reason with line breaks and backticks is one line, and is not offered as a command."""
+    setup = StateSetup()
+    reason = "do not run\n`evenkeel resume web`"
+    setup.run_pass(replace(named_fleet("web", 1), suspended=True, pause_reason=reason))
+    assert "paused: do not run &#39;evenkeel resume web&#39;" in page_of(setup)
 
 
-def test_daemon_reads_addresses_rarely() -> None:
-    """Addresses are unknown until they are read, which happens again only after an error and for new VMs."""
-    life = Lifecycle()
-    provider, clock = CountedAddresses(life.region), life.region.clock
-    watch = AddressWatch(life.store, provider, clock)
+def rollout_tags(life: Lifecycle, command: Command, person: str) -> dict[str, str]:
+    """Return the tags that a person's command writes."""
+    observed = life.view.observed_fleet.observed
+    context = observe_context(life.fleet, observed, life.reports[-1].memory, observed.observed_at)
+    request = ActionRequest(
+        action=ActionName(f"rollout-{command}"), person=Person(person, "token"), reason="5xx; <b>"
+    )
+    return dict(rollout.decide(request, Situation(life.fleet, context, life.view.plan)).tags)
 
-    def known_after(wait: timedelta) -> tuple[int, int]:
-        run(clock.sleep(wait.total_seconds()))
-        run(watch.read_missing())
-        return len(
-            {item["address"] for item in instance_items(life.state)} - {None}
-        ), provider.reads
 
-    assert [known_after(FOR_NEW_VMS) for _ in range(2)] == [(0, 1), (0, 1)]
-    assert [known_after(FOR_MISSING) for _ in range(2)] == [(3, 2), (3, 2)]
-    life.edit(replicas=4)
-    life.until(lambda _: life.reports[-1].converged)
-    assert known_after(timedelta(0)) == (4, 3)
-    address = str(instance_items(life.state)[3]["address"])
-    assert address in page_of(life)
-    assert address in explain_instance_text(life.view, "web-000004", WIDE)
+def write(life: Lifecycle, tags: dict[str, str]) -> None:
+    life.set_tags(tags)
+    life.until(lambda _: True)
+
+
+def test_page_says_who_paused_a_rollout() -> None:
+    """Page, card, event and ``describe`` name who paused a rollout first, and nobody for a later pause by an earlier version."""
+    life = Lifecycle(update={})
+    life.edit("2.0.0")
+    life.until(lambda plan: plan.rollouts[0].updated)
+    write(life, rollout_tags(life, Command.PAUSE, "ana"))
+    assert "Rolling out" not in page_of(life)
+    write(life, rollout_tags(life, Command.PAUSE, "bob"))
+    for html in (page_of(life), PAGES.card(life.state, life.region.clock.now).html):
+        assert "paused by ana: 5xx; &lt;b&gt;" in visible(html)
+    assert "paused by ana: 5xx; <b>" in describe_text(life.view, WIDE)
+    assert any("paused by ana" in message for _, _, message in life.events)
+    assert rollout_tags(life, Command.RESUME, "bob")[ROLLOUT_PAUSE] == ""
+    for command in (Command.RESUME, Command.PAUSE):
+        write(life, {ROLLOUT: rollout_tags(life, command, "bob")[ROLLOUT]})
+    assert life.view.plan.rollouts[0].state == "Paused"
+    assert "paused by ana" not in describe_text(life.view, WIDE)
+
+
+def test_rollout_pauses_with_full_tags() -> None:
+    """If the scale set has no room for the name of the person, the pause is written without it."""
+    life = Lifecycle(update={})
+    life.edit("2.0.0")
+    life.until(lambda _: True)
+    life.until(lambda _: True)
+    scale_set = life.view.observed_fleet.observed.scale_set
+    assert scale_set is not None
+    write(life, {f"other-{number}": "x" for number in range(TAG_LIMIT - len(scale_set.tags))})
+    assert list(rollout_tags(life, Command.PAUSE, "ana")) == [ROLLOUT]

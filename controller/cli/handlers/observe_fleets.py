@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.cli.handlers.load_specs import load_specs, select_fleets
 from controller.cli.handlers.open_provider import open_provider
@@ -11,7 +11,7 @@ from controller.cli.handlers.pass_results import error_lines, exit_code
 from controller.core.status.conditions import PassFacts, StopCause, conditions_after
 from controller.engine.audit.reports import with_stored
 from controller.engine.daemon.pass_facts import facts_of
-from controller.engine.observe.addresses import read_addresses
+from controller.engine.observe.addresses import group_of, read_groups
 from controller.engine.observe.nat_ports import read_ports
 from controller.engine.reconciler import reconcile_once
 from controller.formats.views.fleet_view import NOT_SEEN, FleetView, UnseenFleet
@@ -20,7 +20,7 @@ from controller.formats.views.observed_fleet import ObservedFleet
 from providers.errors import ProviderError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
     from datetime import datetime
     from pathlib import Path
 
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from controller.spec.compile import BrokenSpec
     from controller.spec.values import Fleet
     from providers.base import Provider
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,26 +136,21 @@ async def _with_endpoints(
     views: Sequence[FleetView], provider: Provider, printer: Printer, *, ports: bool
 ) -> tuple[FleetView, ...]:
     """Add the addresses of the VMs, with one read for each resource group, and perhaps their NAT ports."""
-
-    async def or_warning(what: str, read: Awaitable[dict[str, T]]) -> dict[str, T]:
-        try:
-            return await read
-        except ProviderError as error:
-            printer.message(f"evenkeel: warning: the {what} cannot be read: {error}")
-            return {}
-
-    by_group: dict[str, dict[str, str]] = {}
+    refs = [view.observed_fleet.fleet.ref for view in views if view.observed_fleet.observed.members]
+    by_group, failures = await read_groups(provider, refs)
+    for sentence in failures:
+        printer.message(f"evenkeel: warning: {sentence}")
     found = []
     for view in views:
         fleet, observed = view.observed_fleet.fleet, view.observed_fleet.observed
-        group = fleet.ref.resource_group_id.lower()
-        if observed.members and group not in by_group:
-            what = f"addresses in {fleet.ref.resource_group}"
-            by_group[group] = await or_warning(what, read_addresses(provider, fleet.ref))
-        endpoints = Endpoints(by_group.get(group, {}))
-        if ports:
-            read = or_warning(f"NAT ports of {fleet.title}", read_ports(fleet, provider, observed))
-            endpoints = replace(endpoints, ports=await read)
+        endpoints = Endpoints(by_group.get(group_of(fleet.ref), {}))
+        try:
+            if ports:
+                endpoints = replace(endpoints, ports=await read_ports(fleet, provider, observed))
+        except ProviderError as error:
+            printer.message(
+                f"evenkeel: warning: the NAT ports of {fleet.title} cannot be read: {error}"
+            )
         found.append(replace(view, endpoints=endpoints))
     return tuple(found)
 

@@ -230,7 +230,14 @@ class _Run:
                 running.callback(notifying.cancel)
             rendering = keep_rendered(service.store, pages, self.composition.monotonic_clock)
             running.callback(asyncio.create_task(rendering).cancel)
-            addresses = AddressWatch(service.store, service.deps.provider, self.composition.clock)
+            addresses = AddressWatch(
+                service.store,
+                service.deps.provider,
+                self.composition.clock,
+                lambda problem: log.line(
+                    "addresses", self.composition.clock.now, warning=True, trouble=problem
+                ),
+            )
             reading = addresses.run(self.composition.monotonic_clock)
             running.callback(asyncio.create_task(reading).cancel)
             running.callback(asyncio.create_task(reap_orphans()).cancel)

@@ -182,7 +182,8 @@ def _last_lines(found: RolloutStatus) -> Iterator[str]:
     paused = [one for one in advance.advance(found.context).values() if one.pause is Pause.ASKED]
     if plan.rollouts and paused:
         why = "as a precaution" if any(one.is_pause_assumed for one in paused) else "by a person"
-        yield f"paused {why}; to continue: {suggest('rollout resume', fleet.title)}"
+        who = next((one.pause for one in plan.rollouts if one.pause), f"paused {why}")
+        yield f"{who}; to continue: {suggest('rollout resume', fleet.title)}"
     if any(one.state == "Waiting" and (one.outdated or one.proving) for one in plan.rollouts):
         yield f"to start it without waiting for other fleets: {suggest('rollout promote', fleet.title)}"
     if failed := next((one for one in plan.rollouts if one.is_rolled_back), None):

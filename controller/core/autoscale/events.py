@@ -51,7 +51,7 @@ def change_reason(decision: Decision, previous: int) -> str:
 
 
 def override_text(override: Override) -> str:
-    """Describe an override: ``12 members until 2026-11-21 14:00 UTC, set by ana: load test``."""
+    """Describe an override: ``12 VMs until 2026-11-21 14:00 UTC, set by ana: load test``."""
     least = "at least " if override.is_minimum else ""
     members = f"{override.replicas} VM{'' if override.replicas == 1 else 's'}"
     owner = f", set by {override.owner}" if override.owner else ""

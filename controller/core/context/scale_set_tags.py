@@ -11,6 +11,7 @@ from controller.core.model import interventions, manager, serials, tag_values, t
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import parse_serials
+from controller.core.rollout import pause_record
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -174,10 +175,16 @@ def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
 
     If there are more tags than Azure allows, those are left out without which no work stops and no limit of the spec is exceeded.
     """
-    found = with_records(written, plan)
+    found = pause_record.without_ended(with_records(written, plan))
     if not found.get(tags.UNAVAILABLE_SIZES):
         found.pop(tags.UNAVAILABLE_SIZES, None)
-    dispensable = [tags.UNAVAILABLE_SIZES, tags.REQUESTED, tags.SUCCESSORS, tags.VACATED]
+    dispensable = [
+        tags.ROLLOUT_PAUSE,
+        tags.UNAVAILABLE_SIZES,
+        tags.REQUESTED,
+        tags.SUCCESSORS,
+        tags.VACATED,
+    ]
     if pace.is_dispensable(tag_values.joined(found, tags.DISRUPTIONS)):
         dispensable.append(tags.DISRUPTIONS)
     for name in dispensable:

@@ -93,6 +93,7 @@ class PoolRollout:
         changes: What the edit changes, such as ``image.version 1.2 -> 1.3``; empty if the earlier template is unknown.
         image_version: The version that new VMs get in place of ``latest``.
         fleet: The label of the pool's fleet.
+        pause: Such as ``paused by ana: errors``; empty unless a known person has paused it.
         expected_end: When it will probably end; None if that is unknown.
     """
 
@@ -116,6 +117,7 @@ class PoolRollout:
     changes: tuple[str, ...] = ()
     image_version: str = ""
     fleet: str = ""
+    pause: str = ""
     expected_end: datetime | None = None
 
     @property

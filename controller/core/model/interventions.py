@@ -55,7 +55,7 @@ def spec_of(fleet: Fleet) -> str:
 
 def pause_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
     """Return the pause or the resumption in force. A tag that cannot be read is a pause."""
-    found = _parse(scale_set.tags.get(PAUSE)) if scale_set else None
+    found = parse(scale_set.tags.get(PAUSE)) if scale_set else None
     if found is not None and found.what == RESUMED:
         return found if found.spec == spec_of(fleet) else None
     return found and replace(found, what=PAUSED)
@@ -63,7 +63,7 @@ def pause_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
 
 def approval_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
     """Return the approval that was given for this spec."""
-    found = _parse(scale_set.tags.get(APPROVAL)) if scale_set else None
+    found = parse(scale_set.tags.get(APPROVAL)) if scale_set else None
     return found if found and found.spec == spec_of(fleet) else None
 
 
@@ -84,12 +84,13 @@ def with_interventions(fleet: Fleet, scale_set: ScaleSet | None) -> Fleet:
 
 def without_ended(fleet: Fleet, tags: Mapping[str, str]) -> Mapping[str, str]:
     """Remove what was given for another spec, so that it does not apply again when an edit is reverted."""
-    found = ((name, _parse(tags.get(name))) for name in (PAUSE, APPROVAL))
+    found = ((name, parse(tags.get(name))) for name in (PAUSE, APPROVAL))
     ended = {name for name, one in found if one and one.spec not in {"", spec_of(fleet)}}
     return {name: text for name, text in tags.items() if name not in ended} if ended else tags
 
 
-def _parse(value: str | None) -> Intervention | None:
+def parse(value: str | None) -> Intervention | None:
+    """Read the value of a tag; None without one."""
     if value is None:
         return None
     what, *parts = value.split(";")

@@ -89,3 +89,9 @@ def planned_changes(plan: Plan) -> str:
 def of_pool(pool: str, text: str) -> str:
     """Return a text that names its pool, if the fleet has pools."""
     return f"pool {pool}: {text}" if pool else text
+
+
+def paused_by(person: str, reason: str) -> str:
+    """``paused by ana: errors``, on one line. Backticks are replaced, because in messages they mark commands."""
+    text = f"paused{f' by {person}' * bool(person)}{f': {reason}' * bool(reason)}"
+    return " ".join(text.replace("`", "'").split())

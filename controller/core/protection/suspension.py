@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model import interventions
+from controller.core.model.phrases import paused_by
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.suggestions import suggest
 from controller.spec.values import Process
@@ -36,9 +37,8 @@ def describe_pause(fleet: Fleet) -> str:
         return ""
     if not (fleet.paused_by or fleet.pause_reason):
         return SUSPENDED_FLEET
-    who = f" by {fleet.paused_by}" if fleet.paused_by else ""
     why = fleet.pause_reason or "it is observed but not changed"
-    return f"the fleet is paused{who}: {why}"
+    return f"the fleet is {paused_by(fleet.paused_by, why)}"
 
 
 def pause_notes(fleet: Fleet, scale_set: ScaleSet | None) -> Iterator[str]:

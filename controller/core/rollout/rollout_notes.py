@@ -21,6 +21,7 @@ from controller.core.rollout import (
     failures,
     followed_images,
     members,
+    pause_record,
     sources,
     steps,
     versions,
@@ -76,11 +77,12 @@ def describe(one: PoolRollout) -> str:
     # During a surge there can be more.
     done = min(one.updated, one.desired)
     share = f"{done} of {counted(one.desired, 'VM')}"
+    waits = f"it is {one.pause}" if one.pause else one.waits
     if one.is_rolled_back:
         why = "new VMs failed" if one.cause else "a person undid it"
         verb = "has" if done == 1 else "have"
         words = f"rollout{where} rolled back, because {why}: {share} {verb} the earlier template"
-        waits = one.waits if one.outdated else after_rollback(one)
+        waits = waits if one.outdated else after_rollback(one)
         return f"{words}; {waits}" if waits else words
     verb = "is" if 1 in {done, one.desired} else "are"
     words = f"rollout{where}: {share} {verb} up to date"
@@ -88,7 +90,7 @@ def describe(one: PoolRollout) -> str:
         words += f", step {one.step} of {one.steps}"
     if one.failed:
         words += f", {one.failed} failed"
-    return f"{words}; {one.waits}" if one.waits else words
+    return f"{words}; {waits}" if waits else words
 
 
 def describe_end(rollouts: Sequence[PoolRollout], now: datetime | None) -> str:
@@ -236,6 +238,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
     is_empty = not (pool.wanted.desired or outdated)
     state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
     shown = WAITING if progress.waits and not is_empty else word(state)
+    scale_set = context.observed.scale_set
     cause = "Failed" if is_rollback and not progress.is_undone else ""
     if progress.is_pause_assumed:
         cause = EventReason.TAGS_LOST.value
@@ -264,6 +267,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         target=progress.target,
         changes=_changes(context, pool, progress),
         image_version=progress.good_image if is_rollback else progress.image,
+        pause=pause_record.describe(scale_set.tags, progress.key) if scale_set else "",
     )
 
 

@@ -94,7 +94,8 @@ def _rollout_words(one: PoolRollout, reason: EventReason) -> str:
     done = f"{min(one.updated, one.desired)} of {counted(one.desired, 'VM')} up to date"
     changes = f": {', '.join(one.changes)}" if one.changes else ""
     why = "new VMs failed" if one.cause else "a person undid the rollout"
-    pause = one.waits.removeprefix("it is ") if one.cause and one.waits else "paused by a person"
+    asked = one.pause or "paused by a person"
+    pause = one.waits.removeprefix("it is ") if one.cause and one.waits else asked
     words = {
         EventReason.ROLLOUT_STARTED: f"{counted(one.outdated, 'VM')} to update{changes}",
         EventReason.ROLLOUT_PAUSED: f"{pause}; {done}",

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.phrases import some
 from controller.core.model.suggestions import suggest
-from controller.core.model.tags import MANAGER, ROLLOUT, WAVE
+from controller.core.model.tags import MANAGER, ROLLOUT, ROLLOUT_PAUSE, WAVE
 from controller.core.protection import adopted_commands
-from controller.core.rollout import advance, control
+from controller.core.rollout import advance, control, pause_record
 from controller.core.rollout.control import Command
 from controller.core.rollout.progress import (
     Pause,
@@ -58,6 +58,11 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
             else "add spec.update to its spec, such as: update: {}",
         )
     tags = _new_values(context, action, pool)
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    asked = request.person.name, request.reason, context.now
+    record = pause_record.after_command(found, tags[ROLLOUT], pool, asked)
+    if record != found.get(ROLLOUT_PAUSE, ""):
+        tags[ROLLOUT_PAUSE] = record
     headline, *notes = _outcome(context, action, pool)
     if situation.is_dry_run:
         headline = f"rollout {action.value} {fleet.title}: would be accepted"

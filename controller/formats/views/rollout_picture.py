@@ -206,10 +206,11 @@ def _title(one: PoolRollout) -> tuple[str, str]:
 
 def _waits(one: PoolRollout) -> str:
     """Return what a rollout waits for, without what its title says."""
-    if one.state == "Paused" and not one.cause:
-        return f"a person must continue it with {suggest('rollout resume', one.fleet)}"
     if one.is_rolled_back and not one.outdated:
         return after_rollback(one)
+    if one.pause or (one.state == "Paused" and not one.cause):
+        who = f"{one.pause}; " if one.pause else ""
+        return f"{who}a person must continue it with {suggest('rollout resume', one.fleet)}"
     return one.waits
 
 

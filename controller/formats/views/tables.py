@@ -21,6 +21,8 @@ Item: TypeAlias = "dict[str, Json]"
 
 KINDS = ("fleets", "instances", "events")
 API_VERSION = "evenkeel/v1alpha1"
+_SLOT_OR_REPLACING = "slotOrReplacing"
+"""Column 16 of the TSV of VMs, as scripts for 0.2.0 read it: the slot, or ``replacing`` for a VM without one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,10 @@ def cells(kind: str, item: Item, now: datetime) -> dict[str, str]:
 
 def with_all_keys(kind: str, item: Item) -> Item:
     """Return an item with the keys of ``TSV_KEYS`` in their order, so that no value moves to another column."""
-    return {key: item.get(key) for key in TSV_KEYS[kind]} if kind in TSV_KEYS else item
+    if kind not in TSV_KEYS:
+        return item
+    item = {**item, _SLOT_OR_REPLACING: item.get("slot") or item.get("replacing")}
+    return {key: item.get(key) for key in TSV_KEYS[kind]}
 
 
 def _field(name: str) -> Callable[[Item, datetime], str]:
@@ -254,7 +259,8 @@ TSV_KEYS: Mapping[str, tuple[str, ...]] = {
     ),
     "instances": (
         *("name", "fleet", "zone", "faultDomain", "size", "priority", "state", "health", "owned"),
-        *("updated", "deletable", "obstacle", "createdAt", "failure", "pool", "replacing", "slot"),
+        *("updated", "deletable", "obstacle", "createdAt", "failure", "pool"),
+        *(_SLOT_OR_REPLACING, "replacing", "slot"),
         *("outOfService", "warm", "quarantined", "powerUnknown", "availabilityUnknown"),
         *("disruption", "ports", "ready", "address", "hostName", "imageVersion"),
     ),

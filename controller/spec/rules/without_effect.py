@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.spec.diagnostic import Severity
 from controller.spec.error_codes import Code
+from controller.spec.model.fleet import PAUSE_REASON, PAUSED_BY
 from controller.spec.rules.placement import domains
 from controller.spec.rules.view import PLACEMENT, SPEC, Finding, pools_of, templates_of
 
@@ -34,6 +35,7 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
     yield from _placement_weights(placement)
     yield from _suspended_replacements(spec)
     yield from _adoption_policy(spec)
+    yield from _ended_pause(document)
     if spec.deletion_policy == "Retain" and "deletion_hold_minutes" in spec.model_fields_set:
         yield _no_effect(
             (*SPEC, "deletionHoldMinutes"),
@@ -55,6 +57,16 @@ def findings(document: FleetDocument) -> Iterator[Finding]:
                 "`storageUri` has no effect, because boot diagnostics are disabled",
                 "remove it, or write `enabled: true`",
             )
+
+
+def _ended_pause(document: FleetDocument) -> Iterator[Finding]:
+    left = [name for name in (PAUSED_BY, PAUSE_REASON) if name in document.metadata.annotations]
+    if left and document.spec.suspend is not True:
+        yield _no_effect(
+            ("metadata", "annotations", left[0]),
+            f"`{left[0]}` has no effect without `suspend: true`, and would be shown for the next pause",
+            f"remove {' and '.join(f'`{name}`' for name in left)}",
+        )
 
 
 def _placement_weights(placement: Placement) -> Iterator[Finding]:

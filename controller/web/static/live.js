@@ -62,7 +62,10 @@ function updateCountdowns() {
 
 function replaceMain(fresh) {
   // Keeps opened details, the place in the table, the search text and the keyboard focus.
-  const folds = [...main.querySelectorAll("details[id]")].map((one) => [one.id, one.open]);
+  // A fold that the reader has not touched follows the daemon, which opens changes that wait for approval.
+  const folds = [...main.querySelectorAll("details[id]")]
+    .filter((one) => one.open !== one.hasAttribute("data-urgent"))
+    .map((one) => [one.id, one.open]);
   const scrolled = main.querySelector(".wide")?.scrollTop ?? 0;
   const active = document.activeElement;
   const href = active && main.contains(active) ? active.getAttribute("href") : null;

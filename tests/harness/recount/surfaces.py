@@ -265,7 +265,7 @@ def _of_vms(state: FleetState, view: StateSnapshot) -> dict[str, Numbers]:
         },
         "get vms -o tsv": {
             "TSV widths": len(set(map(len, lines))),
-            "ready VMs": sorted(line[0] for line in lines if line[24] == "True"),
+            "ready VMs": sorted(line[0] for line in lines if line[25] == "True"),
         },
         "rollouts on the page": {
             "shown as updated": [*map(int, re.findall(r"<b>(\d+) of \d+</b> up to date", page))]
