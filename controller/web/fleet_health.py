@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.phrases import until_approved
+from controller.core.model.suggestions import suggest
 from controller.core.protection.suspension import describe_pause
 from controller.core.rollout.rollout_notes import describe, describe_all
 from controller.core.status.inability import DRY_RUN
@@ -141,7 +142,7 @@ def _unobserved(report: PassReport) -> FleetHealth:
 
 def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
     if plan.approval is not None and not plan.approval.given:
-        return _needs_approval(plan.approval, until_approved(plan))
+        return _needs_approval(state.label, plan.approval, until_approved(plan))
     if report.observe_only:
         return _observed_only(state)
     stalled = _condition(state, "Stalled")
@@ -162,12 +163,13 @@ def _planned(state: FleetState, report: PassReport, plan: Plan) -> FleetHealth:
     return _progress(state, plan)
 
 
-def _needs_approval(approval: Approval, next_step: str) -> FleetHealth:
+def _needs_approval(label: str, approval: Approval, next_step: str) -> FleetHealth:
+    command = suggest("approve", label)
     return FleetHealth(
         HealthLevel.APPROVAL,
         "Needs approval",
         approval.why,
-        f'add the annotation `evenkeel/approve: "{approval.token}"` to the spec, or undo the change',
+        f"review and approve the plan {approval.token} with {command}, or undo the edit",
         next_step,
     )
 

@@ -83,7 +83,7 @@ def test_problems_have_remedies_and_next_steps() -> None:
     """A fleet with a problem shows what a person can do and what the daemon does next."""
     health = health_by_name(mixed_fleets())
     assert health["web"].next_step == "no VM is deleted until then"
-    assert "evenkeel/approve" in health["web"].remedy
+    assert "`evenkeel approve web`" in health["web"].remedy
     assert health["queue"].next_step == "6 VMs to delete"
     assert health["queue"].remedy == PREVENTED[Prevented.LOCKED]
     assert (health["mail"].next_step, health["mail"].remedy) == ("", "")
