@@ -12,18 +12,14 @@ Names of files and users that are not UTF-8 become text here: ``J\xf6rg``. Other
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.formats.secret_patterns import find_secrets
+from controller.spec.yaml.escaped_secrets import find_escaped_secrets
 from controller.spec.yaml.secrets import MASK, is_secret_key
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from providers.base import Json
 
 _APPROVAL = re.compile(r"[0-9a-f]{12}")
@@ -35,9 +31,6 @@ _INSTANCE = re.compile(r".+-\d{6}")
 _NOT_UTF_8 = re.compile("[\ud800-\udfff]")
 """What Python puts in the place of bytes that are not UTF-8."""
 
-_MAX_LEVELS = 4
-"""How many times a text can be escaped, for example a URL within JSON within a JSON string."""
-
 _CACHED_LENGTH = 400
 """Short texts, such as reasons and times, recur in each document of a pass."""
 
@@ -48,26 +41,6 @@ _TIME = re.compile(r"[0-9-]{10}T[0-9:.+Z-]{8,21}")
 """Times are too many for the cache, and contain no secret."""
 
 _NO_TEXT = frozenset({type(None), bool, int, float})
-
-_ESCAPE = re.compile(
-    r"%([0-9a-fA-F]{2})|\\(?:u([0-9a-fA-F]{4})|x([0-9a-fA-F]{2})|([\"'\\/nrt]))|&(amp|quot|apos|lt|gt|#3[489]|#x2[267]);"
-)
-_CHARACTERS = {
-    "n": "\n",
-    "r": "\r",
-    "t": "\t",
-    "amp": "&",
-    "quot": '"',
-    "apos": "'",
-    "lt": "<",
-    "gt": ">",
-    "#34": '"',
-    "#38": "&",
-    "#39": "'",
-    "#x22": '"',
-    "#x26": "&",
-    "#x27": "'",
-}
 
 
 class ByName(dict[str, "Json"]):
@@ -85,7 +58,7 @@ def redacted_part(text: str, first: int, last: int) -> str:
     """Return ``text[first:last]`` with stars for the secrets. After the cut, the patterns may no longer find them."""
     begin = max(0, first - _CACHED_LENGTH)
     around = list(text[begin : last + _CACHED_LENGTH])
-    for start, end in _secrets("".join(around), _MAX_LEVELS):
+    for start, end in find_escaped_secrets("".join(around)):
         around[start:end] = "*" * (end - start)
     return "".join(around[first - begin : last - begin])
 
@@ -94,7 +67,7 @@ def _redact_suspect(text: str) -> str:
     text = _encodable(text)
     parts: list[str] = []
     at = 0
-    for start, end in sorted(_secrets(text, _MAX_LEVELS)):
+    for start, end in sorted(find_escaped_secrets(text)):
         if start >= at:
             parts += (text[at:start], MASK)
         at = max(at, end)
@@ -102,14 +75,6 @@ def _redact_suspect(text: str) -> str:
 
 
 _redact_short = lru_cache(maxsize=1024)(_redact_suspect)
-
-
-def _secrets(text: str, levels: int) -> Iterator[tuple[int, int]]:
-    yield from find_secrets(text)
-    plain = decoded(text) if levels else None
-    if plain is not None:
-        for start, end in _secrets(plain.text, levels - 1):
-            yield plain.position(start), plain.position(end)
 
 
 def _encodable(text: str) -> str:
@@ -152,44 +117,3 @@ def _masked(key: str, value: Json) -> Json:
         approval = key == "token" and isinstance(value, str) and _APPROVAL.fullmatch(value)
         return value if approval else MASK
     return redact(value)
-
-
-@dataclass(frozen=True, slots=True)
-class Decoded:
-    """A text without one level of escapes.
-
-    ``escapes`` are the positions of decoded characters in ``text``, ``ends`` the positions after their escapes in the
-    original.
-    """
-
-    text: str
-    escapes: tuple[int, ...]
-    ends: tuple[int, ...]
-
-    def position(self, at: int) -> int:
-        """Return where the character at a position of ``text`` begins in the original."""
-        before = bisect_left(self.escapes, at) - 1
-        return at if before < 0 else self.ends[before] + at - self.escapes[before] - 1
-
-
-def decoded(text: str) -> Decoded | None:
-    """Decode one level of escapes; None if there are none."""
-    if not ("%" in text or "\\" in text or "&" in text):
-        return None
-    parts: list[str] = []
-    escapes: list[int] = []
-    ends: list[int] = []
-    start = length = 0
-    for found in _ESCAPE.finditer(text):
-        parts += (text[start : found.start()], _character(found))
-        length += found.start() - start + 1
-        start = found.end()
-        escapes.append(length - 1)
-        ends.append(start)
-    return Decoded("".join((*parts, text[start:])), tuple(escapes), tuple(ends)) if ends else None
-
-
-def _character(found: re.Match[str]) -> str:
-    code = found[1] or found[2] or found[3]
-    name = found[4] or found[5]
-    return chr(int(code, 16)) if code else _CHARACTERS.get(name, name)

@@ -66,6 +66,7 @@ def test_secret_in_any_field_is_masked(shell: Shell, form: str) -> None:
     ran = shell.run("validate", "broken", "--format", form)
     assert ran.code == 1
     assert leaks(f"{ran.out}\n{ran.err}", form) == []
+    assert "Canary" not in ran.out + ran.err, "a shortened value shows the start of a secret"
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.spec.diagnostic import WHOLE_FILE, Diagnostic, Severity, Span
+from controller.spec.yaml.escaped_secrets import find_escaped_secrets
 from controller.spec.yaml.secrets import MASK, MAX_QUOTED, SpecLines, mask_quoted, shorten_quoted
 
 if TYPE_CHECKING:
@@ -59,7 +60,9 @@ def to_diagnostic(problem: Problem, path: str, text: SpecLines) -> Diagnostic:
     # The message may quote the hidden text, or if the whole line is hidden, anything in it. A value
     # of several lines ends after its span.
     inside = hidden is not None and (span.end_column > hidden or hidden == 1)
-    inside = inside or "PRIVATE KEY" in problem.message
+    # Messages cut and split the value. Afterwards, no pattern would find a secret in it.
+    has_secret = any(find_escaped_secrets(value[: 2 * MAX_QUOTED]))
+    inside = inside or has_secret or "PRIVATE KEY" in problem.message
 
     def masked(sentence: str) -> str:
         return mask_quoted(sentence) if inside else shorten_quoted(sentence, value)

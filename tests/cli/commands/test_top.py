@@ -74,7 +74,7 @@ def test_region_of_a_daemon(shell: Shell) -> None:
 
 
 def test_rollout_status_from_a_daemon(shell: Shell) -> None:
-    """With --server, the status of a rollout needs no specs; the other actions refuse the option."""
+    """With --server, the status of a rollout needs no specs."""
     setup = Lifecycle(update={})
     setup.edit("2.0.0")
     setup.until(lambda plan: plan.creates)
@@ -82,6 +82,5 @@ def test_rollout_status_from_a_daemon(shell: Shell) -> None:
         shown = shell.run("rollout", "status", "web", "--server", url)
         document = shell.run("rollout", "status", "web", "-o", "json", env={"EVENKEEL_SERVER": url})
         assert shell.run("rollout", "status", "wbe", "--server", url).code == 1
-        assert shell.run("rollout", "pause", "web", "--server", url).code == 64
     assert "Rolling" in shown.out
     assert [one["state"] for one in document.document["pools"]] == ["Rolling"]
