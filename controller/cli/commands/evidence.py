@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 
 import click
 
+from controller.cli.handlers.leases import DEFAULT_STATE_DIRECTORY
 from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
-from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+from controller.engine.system.state_directory import AUDIT_FILE, trail_of
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -39,7 +40,19 @@ Examples:
     type=click.Path(path_type=Path),
     help="Output: NAME.zip, or a new or empty directory.",
 )
-@trail_options
+@click.option(
+    "--audit",
+    envvar="EVENKEEL_AUDIT",
+    type=click.Path(path_type=Path),
+    help="Audit trail to verify. Default: that of the daemon in --state-dir",
+)
+@click.option(
+    "--state-dir",
+    envvar="EVENKEEL_STATE_DIR",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help=f"Directory of the daemon's state. Default: {DEFAULT_STATE_DIRECTORY}, if it has an audit trail",
+)
 @source_options
 @printer_options()
 @click.pass_context
@@ -48,11 +61,16 @@ def command(
     paths: tuple[str, ...],
     *,
     out: Path,
-    trail: Path | None,
+    audit: Path | None,
+    state_dir: Path | None,
     source: ProviderOptions,
     printer: Printer,
 ) -> int:
     """Observe once and write the bundle."""
     from controller.cli.handlers.evidence import EvidenceRequest, write_evidence
 
+    trail = audit or trail_of(state_dir or Path(DEFAULT_STATE_DIRECTORY))
+    if trail is None and state_dir is not None:
+        # The bundle must say that the trail is missing, not that none was asked for.
+        trail = state_dir / AUDIT_FILE
     return write_evidence(EvidenceRequest(paths, out, trail, source, printer), context)

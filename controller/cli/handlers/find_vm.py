@@ -49,7 +49,10 @@ def find_subject(
         return subject, ""
     if slash:
         return (fleet, name) if is_fleet(fleet) else (subject, "")
-    fleet = _find(name, _fleets(paths, source, server))
+    # To show a VM changes nothing, so fleets that cannot be read do not prevent it.
+    fleets = _fleets(paths, source, server)
+    read = [one for one in fleets if one.vms is not None]
+    fleet = _find(name, read) or _find(name, [one for one in fleets if one.name])
     return (fleet, name) if fleet else (subject, "")
 
 
@@ -74,19 +77,24 @@ def _fleet_of(name: str, fleets: Sequence[FleetVms]) -> str:
         raise CommandError(f"{name} is a fleet, not a VM", hint=f"write {name}/VM", code=Exit.USAGE)
     if fleet := _find(name, fleets):
         return fleet
+    named = [one for one in fleets if one.name]
     unknown = ", ".join(one.label for one in fleets if one.vms is None)
     raise CommandError(
         f"no fleet has a VM {name}" + (f", but {unknown} could not be read" if unknown else ""),
-        hint=known_fleets([{"label": one.label} for one in fleets]) if fleets else "",
+        hint=known_fleets([{"label": one.label} for one in named]) if named else "",
     )
 
 
 def _find(name: str, fleets: Sequence[FleetVms]) -> str:
     found = fleet_of_vm(name, fleets)
     if len(found) > 1:
-        forms = ", ".join(f"{label}/{name}" for label in found)
+        unread = ", ".join(one.label for one in fleets if one.vms is None and one.label in found)
+        known = {one.label for one in fleets if one.name}
+        forms = ", ".join(f"{label}/{name}" for label in found if label in known)
         raise CommandError(
-            f"several fleets may have a VM {name}", hint=f"name one of them: {forms}"
+            f"several fleets may have a VM {name}"
+            + f", since {unread} could not be read" * bool(unread),
+            hint=f"name it with its fleet: {forms}",
         )
     return found[0] if found else ""
 
@@ -102,7 +110,8 @@ def _at_provider(specs: Loaded, source: ProviderOptions) -> list[FleetVms]:
             names[fleet.title] = frozenset(one.name.lower() for one in observed.members)
     return [
         *(FleetVms(one.title, one.name, names.get(one.title)) for one in specs.fleets),
-        *(FleetVms(one.name, one.name, None) for one in specs.broken if one.name),
+        *(FleetVms(one.name or one.source, one.name or "", None) for one in specs.broken),
+        *(FleetVms(path, "", None) for path in specs.unread),
     ]
 
 
@@ -113,11 +122,14 @@ def _at_daemon(url: str) -> list[FleetVms]:
     names: dict[str, set[str]] = {}
     for vm in objects(vms["items"]):
         names.setdefault(str(vm.get("fleet")), set()).add(str(vm.get("name")).lower())
-    by_label = {
-        str(one.get("label", one.get("name"))): str(one.get("name"))
-        for one in objects(fleets["items"])
-    }
+    by_label = {str(one.get("label", one.get("name"))): one for one in objects(fleets["items"])}
+    # A fleet that was not observed has no counts.
+    unread = {*missing, *(label for label, one in by_label.items() if one.get("ready") is None)}
     return [
-        FleetVms(label, name, None if label in missing else frozenset(names.get(label, ())))
-        for label, name in by_label.items()
+        FleetVms(
+            label,
+            str(one.get("name")),
+            None if label in unread else frozenset(names.get(label, ())),
+        )
+        for label, one in by_label.items()
     ]

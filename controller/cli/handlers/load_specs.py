@@ -55,7 +55,7 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
     compiled = restrict(compile_specs(sources.files, read_referenced_file), allowed)
     if (metrics := configured_metrics()) is not None:
         compiled = check_metrics(compiled, metrics)
-    fleets = labels.labelled(compiled.fleets)
+    fleets = labels.labelled(compiled.fleets, _names_of(compiled.broken))
     unread = tuple(one.file for one in sources.diagnostics if one.is_error)
     remember_fleets(fleets, (*unread, *(one.file for one in compiled.broken)))
     return Loaded(
@@ -71,6 +71,10 @@ def read_specs(paths: Sequence[str], allowed: Sequence[AllowedGroup] = ()) -> Lo
         files=len(sources.files),
         unread=unread,
     )
+
+
+def _names_of(broken: Sequence[BrokenSpec]) -> dict[str, str]:
+    return {one.scale_set_id or one.source: one.name for one in broken if one.name}
 
 
 def load_specs(
@@ -158,10 +162,14 @@ def select_fleets(
 
 
 def select_one(specs: Loaded, name: str) -> Fleet:
-    """Return the fleet with this name, for a command that changes it. Raises ``CommandError`` if there are several."""
+    """Return the fleet with this name, for a command that changes it. Raises ``CommandError`` if there are several.
+
+    A fleet whose spec is invalid counts: it may be the one that is meant.
+    """
     found = select_fleets(specs, (name,))
-    if len(found) > 1:
-        titles = ", ".join(one.title for one in found)
+    invalid = [f"{one.source} (invalid)" for one in specs.broken if one.name == name]
+    if len(found) > 1 or invalid:
+        titles = ", ".join([*(one.title for one in found), *invalid])
         raise CommandError(f"several fleets are called {name}", hint=f"name one of them: {titles}")
     return found[0]
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 import re
 import unicodedata
-from itertools import pairwise, takewhile
+from contextlib import suppress
+from itertools import chain, pairwise, takewhile
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -22,6 +24,11 @@ if TYPE_CHECKING:
 _MAY_BE_EMPTY = frozenset({"query", "selector", "sort_by", "tokens", "types"})
 """Parameters whose empty value selects everything or approves nothing."""
 _SPECS = "paths"
+_ORIGINS: dict[ParameterSource | None, str] = {
+    ParameterSource.ENVIRONMENT: "EVENKEEL_SPECS",
+    ParameterSource.DEFAULT_MAP: "the config file",
+}
+_FLEET = re.compile(rb"""^kind:\s*["']?Fleet\b""", re.MULTILINE)
 
 _LONG_OPTION = re.compile(r"--[a-z][a-z-]*")
 
@@ -47,9 +54,10 @@ class StrictCommand(HelpAsOutput):
         if not ctx.resilient_parsing:
             self._check_missing_values(ctx, args)
             self._check_empty(ctx, args)
-        rest = super().parse_args(ctx, args)
+        rest = super().parse_args(ctx, list(args))
         if not ctx.resilient_parsing:
             _check_variables(ctx)
+            _check_swallowed_path(ctx, args)
             _join_paths(ctx)
             _check_paths(ctx)
         return rest
@@ -71,7 +79,7 @@ class StrictCommand(HelpAsOutput):
                 )
 
     def _check_empty(self, ctx: click.Context, args: list[str]) -> None:
-        if not any(one.endswith("=") or not one.strip("/") for one in args):
+        if not any(one.endswith("=") or not one for one in args):
             return
         # The converted values no longer show it: an empty path is converted to a dot.
         given, _, _ = self.make_parser(ctx).parse_args(args=list(args))
@@ -82,12 +90,29 @@ class StrictCommand(HelpAsOutput):
                 raise click.UsageError(
                     f"{_name_of(parameter)} is empty. Is a variable in the command not set?", ctx
                 )
-            is_specs = parameter.name in {_SPECS, SPEC_ARGUMENTS}
-            if is_specs and any(isinstance(one, str) and not one.strip("/") for one in values):
-                raise click.UsageError(
-                    f"{_name_of(parameter)} is the whole file system. Is a variable in the command not set?",
-                    ctx,
-                )
+
+
+def _check_swallowed_path(ctx: click.Context, args: list[str]) -> None:
+    """Reject what is left of ``--approve $TOKEN staging/`` if the variable is not set: it would use other specs."""
+    is_named = ctx.get_parameter_source(_SPECS) is ParameterSource.COMMANDLINE
+    if ctx.params.get(SPEC_ARGUMENTS) != () or is_named:
+        return
+    for option, value in pairwise(args):
+        if option.startswith("-") and _has_fleets(Path(value)):
+            raise click.UsageError(
+                f"{value} has specs, but is the value of {option}. Is a variable in the command not set? "
+                "If that is meant, name your specs as PATH",
+                ctx,
+            )
+
+
+def _has_fleets(path: Path) -> bool:
+    """Whether a path is a spec, or a directory with one near its top."""
+    with suppress(OSError, ValueError):
+        below = chain(path.glob("*.y*ml"), path.glob("[!.]*/*.y*ml"))
+        files = (one for one in chain([path], below) if one.suffix in {".yaml", ".yml"})
+        return any(one.is_file() and _FLEET.search(one.read_bytes()) for one in files)
+    return False
 
 
 def _join_paths(ctx: click.Context) -> None:
@@ -107,9 +132,21 @@ def _join_paths(ctx: click.Context) -> None:
 
 
 def _check_paths(ctx: click.Context) -> None:
-    """Reject a path that is a damaged option. A path that is only missing does not stop the fleets of the others."""
-    for path in map(str, ctx.params.get(_SPECS) or ()):
+    """Reject a path that is empty or a damaged option, also in a variable or the config file.
+
+    A path that is only missing does not stop the fleets of the others.
+    """
+    if _SPECS not in ctx.params:
+        return
+    origin = _ORIGINS.get(ctx.get_parameter_source(_SPECS), "the command")
+    # With a daemon, a command needs no specs.
+    for path in map(str, ctx.params[_SPECS] or [""] * ("server" not in ctx.params)):
         word = path.strip()
+        if not path.strip("/"):
+            what = "the whole file system" if path else "empty"
+            raise click.UsageError(
+                f"a path of specs in {origin} is {what}. Is a variable not set?", ctx
+            )
         has_dash = len(word) > 1 and (
             unicodedata.category(word[0]) == "Pd" or word[0] == "\N{MINUS SIGN}"
         )

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class FleetVms(NamedTuple):
-    """A fleet with the names of its VMs in lower case; None if they could not be read."""
+    """A fleet with the names of its VMs in lower case; None if they could not be read. ``name`` is empty if it is unknown."""
 
     label: str
     name: str
@@ -36,10 +36,10 @@ def unique_labels(names: Mapping[str, str]) -> dict[str, str]:
     return {key: next(one for one in several if counts[one] == 1) for key, several in forms.items()}
 
 
-def labelled(fleets: Iterable[Fleet]) -> tuple[Fleet, ...]:
-    """Return the fleets with labels that tell them apart."""
+def labelled(fleets: Iterable[Fleet], others: Mapping[str, str] | None = None) -> tuple[Fleet, ...]:
+    """Return the fleets with labels that tell them apart, also from ``others``, which are names by key."""
     fleets = tuple(fleets)
-    labels = unique_labels({key_of(fleet): fleet.name for fleet in fleets})
+    labels = unique_labels({**(others or {}), **{key_of(fleet): fleet.name for fleet in fleets}})
     return tuple(replace(fleet, label=labels[key_of(fleet)]) for fleet in fleets)
 
 
@@ -51,10 +51,12 @@ def creator_of(vm: str) -> str:
 def fleet_of_vm(vm: str, fleets: Sequence[FleetVms]) -> list[str]:
     """Return the labels of the fleets that a VM's name can refer to.
 
-    A VM can be adopted under any name, so the fleets that have it decide. A fleet that gives such names counts if it
-    could not be read, or if no fleet has the VM any more.
+    Each fleet that gives such names counts, also if it has just deleted that VM, unless another fleet has adopted it. A
+    fleet that could not be read counts if it may give such names, and for a name that any fleet may have adopted.
     """
-    creators = [one for one in fleets if one.name == creator_of(vm)]
+    creators = [one for one in fleets if one.name and one.name == creator_of(vm)]
     having = [one for one in fleets if one.vms is not None and vm in one.vms]
-    found = [*having, *(one for one in creators if one.vms is None or not having)]
-    return list(dict.fromkeys(one.label for one in found))
+    is_adopted = bool(having) and not any(one in creators for one in having)
+    unread = [one for one in fleets if one.vms is None and (is_adopted or not one.name)]
+    found = [*having, *(() if is_adopted else creators)]
+    return list(dict.fromkeys(one.label for one in (*found, *unread))) if found else []

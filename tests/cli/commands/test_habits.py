@@ -26,6 +26,7 @@ pytestmark = pytest.mark.slow
         (set(), set(), ["web"]),
         (None, {"web-000001"}, ["shop", "web"]),
         ({"web-000001"}, None, ["web"]),
+        (set(), None, ["web"]),
     ],
 )
 def test_fleet_of_a_bare_name(
@@ -37,6 +38,66 @@ def test_fleet_of_a_bare_name(
         for name, vms in (("web", web), ("shop", shop))
     ]
     assert fleet_of_vm("web-000001", fleets) == expected
+
+
+def test_bare_name_that_may_not_be_unique() -> None:
+    """A namesake that has deleted its VM counts, and so does an unread fleet that may have adopted the name."""
+    one = FleetVms("a/web", "web", frozenset({"web-000001", "old"}))
+    other, unread = FleetVms("b/web", "web", frozenset()), FleetVms("shop", "shop", None)
+    assert fleet_of_vm("web-000001", [one, other, unread]) == ["a/web", "b/web"]
+    assert fleet_of_vm("old", [one, other, unread]) == ["a/web", "shop"]
+
+
+@pytest.mark.parametrize(
+    ("mistake", "refused"),
+    [
+        (("replicas:", "replica:"), ["hold web-000001", "hold web/web-000001", "pause web"]),
+        (("metadata:", "metadata: ["), ["hold web-000001"]),
+    ],
+)
+def test_invalid_spec_may_own_the_name(
+    shell: Shell, mistake: tuple[str, str], refused: list[str]
+) -> None:
+    """While the spec of its namesake is invalid, a fleet is changed only under a name that tells them apart."""
+    text = (shell.folder / shell.converged(replicas=1)).read_text()
+    shell.write("specs/other.yaml", text.replace("web-rg", "other-rg").replace(*mistake))
+    for command in refused:
+        ran = shell.run(*command.split(), "--reason", "test")
+        assert (ran.code, "several fleets" in ran.err) == (1, True), command
+    assert shell.run("explain", "web-000001").out.startswith("web-000001")
+    assert shell.run("hold", "web-rg/web/web-000001", "--reason", "test").code == 0
+
+
+def test_fleet_that_a_daemon_has_not_observed(shell: Shell) -> None:
+    """A fleet that the daemon has not observed is unknown, not without VMs."""
+    setup = StateSetup()
+    setup.converge(fleet := named_fleet("web", 1))
+    setup.run_pass(fleet)
+    setup.add(named_fleet("shop", 1))
+    with serving(setup) as address:
+        ran = shell.run("restart", "old", "--server", address)
+    assert "no fleet has a VM old, but shop could not be read" in ran.err
+
+
+def test_unset_variable_selects_no_other_specs(shell: Shell) -> None:
+    """A path that an option has swallowed, and an empty one in the variable or the config file, are usage errors."""
+    shell.write("staging/eu/a.yaml", (shell.folder / shell.spec()).read_text())
+    runs = [
+        shell.run("reconcile", "--approve", "staging/", "--until-converged"),
+        shell.run("reconcile", "--audit", "staging/eu/a.yaml"),
+        shell.run("reconcile", env={"EVENKEEL_SPECS": "specs:"}),
+        shell.run("--config", shell.write("config.yaml", 'specs: [""]'), "reconcile"),
+        shell.run("--config", shell.write("config.yaml", "specs: []"), "reconcile"),
+    ]
+    assert [(one.code, "Is a variable" in one.err) for one in runs] == [(64, True)] * len(runs)
+    assert not (shell.folder / ".evenkeel").exists()
+    assert shell.run("reconcile", "--dry-run", "staging/").code == 0
+
+
+def test_evidence_says_that_a_trail_is_missing(shell: Shell) -> None:
+    """A state directory that was named and has no trail is an error in the bundle."""
+    shell.run("evidence", shell.spec(replicas=1), "--state-dir", "typo", "--out", "bundle")
+    assert "No such file" in (shell.folder / "bundle" / "audit.json").read_text()
 
 
 def check_names_of_a_vm(shell: Shell, *options: str) -> None:
