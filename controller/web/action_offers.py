@@ -11,7 +11,7 @@ from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.model.conditions import ROLLED_BACK, ConditionStatus
 from controller.core.model.interventions import with_interventions
 from controller.core.model.reasons import Prevented
-from controller.core.model.suggestions import SUGGESTION, Invocation
+from controller.core.model.suggestions import SUGGESTION, Invocation, shell_command
 from controller.core.status.spec_match import DRAINED
 from controller.core.status.stalled import REPLACEMENT_STUCK, ROLLOUT_STUCK
 from controller.engine.actions.daemon_actions import waiting_token
@@ -67,10 +67,16 @@ class Offer:
 
 @dataclass(frozen=True, slots=True)
 class Offers:
-    """``enabled``: the page has actions. ``invocation`` leads a command to the daemon, or to its specs and provider."""
+    """``enabled``: the page has actions. ``invocation`` leads a command to the daemon, or to its specs and provider.
+
+    Without one, commands get ``provider_options`` and ``trail_options``, and those that only read get ``server``.
+    """
 
     enabled: bool = False
-    invocation: Invocation = field(default_factory=Invocation)
+    provider_options: tuple[str, ...] = ()
+    trail_options: tuple[str, ...] = ()
+    server: str = ""
+    invocation: Invocation = field(default_factory=Invocation, kw_only=True)
 
     def for_fleet(self, state: FleetState) -> Iterator[Offer]:
         """Yield the actions that are possible for a fleet now."""
@@ -178,7 +184,20 @@ class Offers:
         is_local = spec.revision.startswith("content:")
         specs = [spec.root] if is_local and spec.root.rstrip("/") != "specs" else []
         of_host = {} if is_local else {"--state-dir": (), "--audit": (), "--allow-group": ()}
+        if self.provider_options or self.trail_options or self.server:
+            return self._with_given_options(name, words, specs, is_local=is_local)
         return self.invocation.with_options({"--specs": specs, **of_host}).command(name, *words)
+
+    def _with_given_options(
+        self, name: str, words: tuple[str, ...], specs: list[str], *, is_local: bool
+    ) -> str:
+        if name == "validate":
+            return shell_command(name, *words)
+        if self.server and (name == "explain" or (name, words[0]) == ("rollout", "status")):
+            return shell_command(name, *words, "--server", self.server)
+        trail = self.trail_options if is_local and name != "explain" else ()
+        named = ("--specs", *specs) if specs else ()
+        return shell_command(name, *words, *named, *self.provider_options, *trail)
 
 
 def _members(state: FleetState) -> tuple[Member, ...]:

@@ -167,7 +167,9 @@ def proxy(address: str = "127.0.0.1", *users: str) -> Access:
 @asynccontextmanager
 async def _served(setup: ServiceSetup, access: Access | None) -> AsyncIterator[Site]:
     service = setup.service
-    offers = Offers(access is not None, Invocation(partial(accepted_options, click.Context(cli))))
+    offers = Offers(
+        access is not None, invocation=Invocation(partial(accepted_options, click.Context(cli)))
+    )
     pages = StatusPages(service.store, setup.host, setup.host, offers=offers)
     routes = [*pages.routes()]
     desk = None

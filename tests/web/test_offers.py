@@ -11,7 +11,7 @@ import pytest
 
 from controller.cli.main import cli
 from controller.cli.output.suggested_command import accepted_options
-from controller.core.model.suggestions import Invocation
+from controller.core.model.suggestions import Invocation, suggest
 from controller.web.action_offers import Offers
 from controller.web.pages import Pages
 from tests.docs.commands import mistakes
@@ -31,6 +31,7 @@ def setup() -> StateSetup:
     "offers",
     [
         Offers(),
+        Offers(False, ("--provider", "azure"), ("--state-dir", "state"), "localhost:8080"),  # noqa: FBT003 -- as in 0.2.0
         Offers(invocation=Invocation(_ACCEPTED, options={"--provider": ["azure"]})),
         Offers(invocation=Invocation(_ACCEPTED, server={"--server": ["localhost:8080"]})),
     ],
@@ -44,6 +45,20 @@ def test_each_to_do_has_a_command(setup: StateSetup, offers: Offers) -> None:
     for name, card in with_to_do.items():
         assert re.search(rf"<code[^>]*>evenkeel \w+ {name}\b", card)
     text = "".join(pages.fleet(view, NOW, name) for name, _ in cards)
-    commands = set(map(html.unescape, re.findall(r'class="command"><code>(.*?)</code>', text)))
+    commands = set(map(html.unescape, re.findall(r'class="command"><code[^>]*>(.*?)</code>', text)))
     assert {one.split()[1] for one in commands} >= {"approve", "scale", "pause", "validate"}
     assert mistakes("\n".join(commands)) == []
+
+
+def test_config_file_stays_on_the_host() -> None:
+    """Only a command that cannot go through the daemon names the config file and the options of its host."""
+    invocation = Invocation(
+        _ACCEPTED,
+        "host.yaml",
+        {"--provider": ["azure"]},
+        {"--server": ["https://a.invalid"]},
+        is_elsewhere=True,
+    )
+    assert invocation.complete(f"{suggest('resume', 'web')} {suggest('plan')}") == (
+        "`evenkeel resume web --server https://a.invalid` `evenkeel --config host.yaml plan --provider azure`"
+    )

@@ -76,7 +76,7 @@ from controller.web.vouchers import Vouchers
 from providers.observation import ScaleSetLister
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Mapping, Sequence
     from datetime import timedelta
     from pathlib import Path
 
@@ -159,20 +159,19 @@ def run(request: RunRequest) -> int:
         return composition.run(_Run(request, composition, state, lease).run(log_stream))
 
 
-def offers_of(request: RunRequest) -> Offers:
-    """Return the offers of the status page, whose commands use the daemon's provider and audit trail."""
-    return Offers(request.access is not None, _invocation(request))
-
-
-def _invocation(request: RunRequest) -> Invocation:
-    """Return how those who read the page or a notification reach the daemon's fleets."""
-    # No other process can read the file of a simulated region.
-    host, port = request.listen
-    is_needed = request.source.provider != "azure" and host in _LOOPBACK and port
-    server = {"--server": [f"localhost:{port}"]} if is_needed else {}
-    return replace(
-        request.printer.invocation, server=server, server_acts=request.access is not None
+def offers_of(request: RunRequest, server: Mapping[str, Sequence[str]] | None = None) -> Offers:
+    """Return the offers of the status page. ``server`` are the options that lead to the daemon."""
+    is_on = request.access is not None
+    return Offers(
+        is_on, invocation=_invocation(request, {} if server is None else server, acts=is_on)
     )
+
+
+def _invocation(
+    request: RunRequest, server: Mapping[str, Sequence[str]], *, acts: bool
+) -> Invocation:
+    """Return how readers reach the fleets: through the daemon, and for what it cannot do, as on its host."""
+    return replace(request.printer.invocation, server=server, server_acts=acts, is_elsewhere=True)
 
 
 def raise_open_file_limit() -> None:
@@ -209,6 +208,8 @@ class _Run:
     lease: LeaseSettings
     received: signal.Signals | None = None
     _stop: asyncio.Event = field(default_factory=asyncio.Event)
+    _server_options: dict[str, Sequence[str]] = field(default_factory=dict)
+    """Set as soon as the port is known, before a page is rendered."""
 
     async def run(self, log_stream: TextIO) -> int:
         printer = self.request.printer
@@ -298,6 +299,8 @@ class _Run:
         if self.request.dry_run or not (receivers := configured_receivers()):
             return None
         simulated = not self._is_azure or bool(self.request.source.arm_url)
+        # A proxy that names users is not at the daemon's own address.
+        has_tokens = bool(self.request.access and self.request.access.token_file)
         return start_notifications(
             receivers,
             service.store,
@@ -305,7 +308,7 @@ class _Run:
             self.state,
             log,
             simulated=simulated,
-            invocation=_invocation(self.request),
+            invocation=_invocation(self.request, self._server_options, acts=has_tokens),
         )
 
     def _settings(self) -> ServiceSettings:
@@ -365,7 +368,7 @@ class _Run:
         access = self.request.access
         shown = replace(
             shown,
-            offers=offers_of(self.request),
+            offers=offers_of(self.request, self._server_options),
             actions=ActionSetup(DaemonActions(service), access, service.log_action)
             if access
             else None,
@@ -379,8 +382,9 @@ class _Run:
             what = error.strerror or str(error)
             hint = "choose another address with --listen, or port 0 for any free one"
             raise CommandError(f"cannot listen on {host}:{port}: {what}", hint=hint) from error
+        url = advertised_url(self.request.advertise_address, host, server.port)
+        self._server_options["--server"] = [url]
         if shared is not None:
-            url = advertised_url(self.request.advertise_address, host, server.port)
             shared.advertise(url, new_password())
         self._say_where(server)
         return server, pages

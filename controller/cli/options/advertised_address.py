@@ -38,8 +38,8 @@ advertise_option = click.option(
     envvar="EVENKEEL_ADVERTISE_ADDRESS",
     metavar="HOST[:PORT]",
     callback=_parse,
-    help="Address at which daemons with the same leases reach this one, to answer for its fleets. Default: that of "
-    "--listen; for 0.0.0.0, the address of this host",
+    help="Address at which daemons with the same leases reach this one, to answer for its fleets. Commands in "
+    "notifications have it too. Default: that of --listen; for 0.0.0.0, the address of this host",
 )
 
 

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 PROGRAM = "evenkeel"
 SUGGESTION = re.compile(rf"`{PROGRAM} ([a-z][^`\n]*)`")
+COMMAND = re.compile(rf"`{PROGRAM} [^`\n]*`")
+"""A suggestion, also after it was completed."""
 FLEET, VM = "FLEET", "VM"
 """Stand for the names in a text that applies to any fleet; see ``with_names``."""
 
@@ -59,6 +61,7 @@ class Invocation:
         options: Values of long options, for a command that uses the provider. That of a flag is empty.
         server: The same for a command that uses a daemon; empty if there is none.
         server_acts: Whether that daemon is also for commands that change something.
+        is_elsewhere: Whether the reader may be on another machine, which does not have the config file.
     """
 
     accepted: Callable[[Sequence[str]], Collection[str]] = lambda _: ()
@@ -66,18 +69,19 @@ class Invocation:
     options: Mapping[str, Sequence[str]] = field(default_factory=dict)
     server: Mapping[str, Sequence[str]] = field(default_factory=dict)
     server_acts: bool = True
+    is_elsewhere: bool = False
 
     def command(self, *words: str, options: Sequence[str] = ()) -> str:
         """Return a whole command, for a line of its own. ``options`` are what it is about, and come last."""
-        added = self._added([*words, *options])
-        return shell_command(*self._before, *words, *added, *options)
+        before, after = self._around([*words, *options])
+        return shell_command(*before, *words, *after, *options)
 
     def complete(self, text: str) -> str:
         """Add the options to each command of ``suggest`` in a text, unless it has them."""
 
         def completed(found: re.Match[str]) -> str:
-            after = map(_quoted, self._added(found[1].split()))
-            return f"`{' '.join([shell_command(*self._before), found[1], *after])}`"
+            before, after = self._around(found[1].split())
+            return f"`{' '.join([shell_command(*before), found[1], *map(_quoted, after)])}`"
 
         return SUGGESTION.sub(completed, text)
 
@@ -86,18 +90,23 @@ class Invocation:
         return replace(self, options={**self.options, **changes})
 
     @property
-    def _before(self) -> tuple[str, ...]:
-        return tuple(_words("--config", [self.config])) if self.config else ()
+    def server_option(self) -> str:
+        """``--server`` with its value, as commands have it; empty without a daemon."""
+        return " ".join(map(_quoted, _words("--server", self.server.get("--server", ()))))
 
-    def _added(self, words: Sequence[str]) -> Iterator[str]:
-        if not (self.options or self.server):
-            return
-        accepted, present = self.accepted(words), {word.partition("=")[0] for word in words}
+    def _around(self, words: Sequence[str]) -> tuple[list[str], list[str]]:
+        """Return the words to put before those of a command, and after them."""
+        accepted = self.accepted(words) if self.options or self.server else ()
+        present = {word.partition("=")[0] for word in words}
         may_ask = self.server_acts or _READING.match(" ".join(words))
         is_remote = "--server" in present or (self.server and may_ask and "--server" in accepted)
-        for option, values in (self.server if is_remote else self.options).items():
-            if option in accepted and option not in present:
-                yield from _words(option, values)
+        has_config = self.config and not (is_remote and self.is_elsewhere)
+        return list(_words("--config", [self.config] if has_config else [])), [
+            word
+            for option, values in (self.server if is_remote else self.options).items()
+            if option in accepted and option not in present
+            for word in _words(option, values)
+        ]
 
 
 def _words(option: str, values: Sequence[str]) -> Iterator[str]:

@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
-from controller.core.model.suggestions import SUGGESTION, Invocation, suggest
+from controller.core.model.suggestions import COMMAND, Invocation, suggest
 from controller.core.status.alerts import Kind
 from controller.core.status.notifications import State
 from controller.engine.notifications.receiver import Format
@@ -94,7 +94,7 @@ def _message(one: Notification, sender: Sender) -> str:
     # What to do, and the token of an approval, are at the end.
     end, start = MAX_MESSAGE // 2, len(text) - MAX_MESSAGE // 2 + 5
     # A part of a command could do something else than the whole.
-    for found in SUGGESTION.finditer(text):
+    for found in COMMAND.finditer(text):
         end = found.start() if found.start() < end < found.end() else end
         start = found.end() if found.start() < start < found.end() else start
     return f"{text[:end]} ... {text[start:]}"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.model.suggestions import Invocation, suggest
 from controller.core.status.alerts import Kind
 from controller.core.status.notifications import Notification, Sent, State
 from controller.engine.notifications.bodies import Sender, batches, body_of
