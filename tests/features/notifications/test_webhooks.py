@@ -134,3 +134,12 @@ def test_many_alerts_make_one_message(form: Format) -> None:
     (batch,) = batches(form, [alert(f"{'long ' * 2000}TOKEN")] * 1000)
     body = json.dumps(body_of(form, batch, Sender()))
     assert ("990 more" in body, body.count("TOKEN"), len(body) < 28_000) == (True, 10, True)
+
+
+def test_long_message_has_no_part_of_a_command() -> None:
+    """Wherever a long message is cut, a command that names a config file is whole or absent."""
+    sender = Sender(invocation=Invocation(config="host.yaml"))
+    for before in range(290, 360, 10):
+        message = f"{'a' * before} {suggest('drain --cancel', 'web', 'web-000001')} {'b' * 700}"
+        body = json.dumps(body_of(Format.JSON, [alert(message)], sender))
+        assert body.count("`") in {0, 2}
