@@ -23,7 +23,7 @@ __test__ = THOROUGH  # a real daemon and Chromium
 pytestmark = pytest.mark.slow
 
 
-def test_command_of_the_page_runs_behind_a_proxy(tmp_path: Path) -> None:
+def test_remedy_runs_behind_a_proxy(tmp_path: Path) -> None:
     """A remedy has the address and the path of the proxy through which it is read, and runs in an empty directory."""
     host, laptop = Shell(tmp_path / "host"), Shell(tmp_path / "laptop")
     laptop.folder.mkdir()

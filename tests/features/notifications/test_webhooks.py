@@ -136,7 +136,7 @@ def test_many_alerts_make_one_message(form: Format) -> None:
     assert ("990 more" in body, body.count("TOKEN"), len(body) < 28_000) == (True, 10, True)
 
 
-def test_long_message_has_no_part_of_a_command() -> None:
+def test_commands_are_not_cut() -> None:
     """Wherever a long message is cut, a command that names a config file is whole or absent."""
     sender = Sender(invocation=Invocation(config="host.yaml"))
     for before in range(290, 360, 10):
