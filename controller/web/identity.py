@@ -28,6 +28,8 @@ _MAX_FILE_BYTES = 1024 * 1024
 BY_TOKEN = "token"  # noqa: S105 -- how a person is known
 _LIMIT = re.compile(r"(?:^|\s)-l(?:\s|$)")
 _EMAIL = re.compile(r"[\w.+'-]+@[\w-]+(?:\.[\w-]+)+")
+_LIKE_LIMIT = re.compile(r"--?[a-z]{1,10}|-*[a-z][a-z0-9./_=-]*!?=\w[\w.,=!/-]*")
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 _ALTERNATION = re.compile(r"[0-9](?=[A-Za-z])|[A-Za-z](?=[0-9])|[a-z](?=[A-Z])")
 _MIN_ALTERNATIONS = 3
 
@@ -149,7 +151,8 @@ def _read_line(line: str) -> tuple[str, Person]:
     *words, token = start.split() or [""]
     name = " ".join(words)
     # A name such as the id of a service principal may look random, too.
-    is_misplaced = any(map(_looks_random, words)) and (len(words) > 1 or not _looks_random(token))
+    may_be_name = not _looks_random(token) or (_UUID.fullmatch(token) and not _UUID.fullmatch(name))
+    is_misplaced = any(map(_looks_random, words)) and (len(words) > 1 or may_be_name)
     if "#" not in words and (is_misplaced or _EMAIL.fullmatch(token)):
         raise ValueError(
             "the last word before any -l must be the token, but it looks like a name; write NAME TOKEN [-l SELECTOR]"
@@ -165,13 +168,22 @@ def _read_line(line: str) -> tuple[str, Person]:
 def with_selector(text: str) -> tuple[str, tuple[Selector, ...]]:
     """Return what precedes ``-l SELECTOR``, and that selector if there is one. Raises ``ValueError``."""
     start, *rest = _LIMIT.split(text, maxsplit=1)
-    if not rest:
-        return start, ()
+    if not has_limit(text):
+        return text, ()
     with suppress(ValueError):
         # An empty selector would select all fleets.
-        if (selector := parse_selector(rest[0].strip())).terms:
+        if rest and (selector := parse_selector(rest[0].strip())).terms:
             return start, (selector,)
-    raise ValueError("-l must be followed by a label selector, such as team=payments,env!=prod")
+    raise ValueError(
+        "-l must be a word of its own, followed by a label selector, such as -l team=payments,env!=prod"
+    )
+
+
+def has_limit(text: str) -> bool:
+    """Whether a name is followed by ``-l``, or by a word that is meant as a selector and must not be taken for a name or token."""
+    first, *others = text.split() or [""]
+    is_meant = not _LIKE_LIMIT.fullmatch(first) and any(map(_LIKE_LIMIT.fullmatch, others))
+    return is_meant or _LIMIT.search(text) is not None
 
 
 def _looks_random(word: str) -> bool:

@@ -123,3 +123,12 @@ def test_long_names_are_no_tokens(tmp_path: Path, name: str) -> None:
     file = token_file(tmp_path)
     file.write_text(f"{name} {'0a1b' * 8}\n")
     assert [one.name for one in read_people(file).values()] == [name]
+
+
+@pytest.mark.parametrize("limit", ["-lteam=shop", "-l=team=shop", "--selector team", "team=shop"])
+def test_misspelled_limit_is_refused(limit: str) -> None:
+    """A selector without its -l is an error, and does not leave the user before it with all fleets."""
+    command = click.command()(action_options(lambda access: access and 0))
+    options = ["--user-header=X-User", "--trusted-proxy=::1"]
+    ran = CliRunner().invoke(command, options, env={"EVENKEEL_ACTION_USERS": f"ana {limit}"})
+    assert (ran.exit_code, "followed by a label selector" in ran.output) == (2, True)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from controller.web.identity import Access, TokenFileError, read_people, with_selector
+from controller.web.identity import Access, TokenFileError, has_limit, read_people, with_selector
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -28,8 +28,8 @@ class _Users(click.types.StringParamType):
 
     def split_envvar_value(self, rv: str) -> Sequence[str]:
         """Split at semicolons and line ends if there is a selector, which has spaces and commas."""
-        words = rv.replace(";", " ").split()
-        return re.findall(r"[^;\n]*[^;\s][^;\n]*", rv) if "-l" in words else rv.split()
+        is_limited = has_limit(rv.replace(";", " "))
+        return re.findall(r"[^;\n]*[^;\s][^;\n]*", rv) if is_limited else rv.split()
 
 
 def _split(given: tuple[str, ...]) -> Iterator[str]:
