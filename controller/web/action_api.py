@@ -18,6 +18,7 @@ from controller.web.identity import NotAllowedError, OtherTeamError, TokenFileEr
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from controller.engine.daemon.state_store import StateSnapshot
     from controller.formats.views.plan_rows import PlanView
     from controller.web.action_desk import ActionDesk, Outcome
     from providers.base import Document, Json
@@ -56,9 +57,9 @@ async def _post(desk: ActionDesk | None, request: web.Request) -> web.Response:
     action = request.match_info["action"]
     if action not in ACTIONS:
         return _refusal("UnknownAction", "no such action", f"there are {', '.join(ACTIONS)}")
-    state = view.fleet(name)
+    state = view.only_fleet(name)
     if state is None:
-        return fleet_not_found(view, name)
+        return _without_fleet(view, name)
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")
     token = token if scheme.lower() == "bearer" else ""
     visit = Visit(request, state, ActionName(action), token, "through the API")
@@ -66,6 +67,15 @@ async def _post(desk: ActionDesk | None, request: web.Request) -> web.Response:
         return _answer(await _outcome(desk, visit))
     except (NotAllowedError, TokenFileError, ActionError) as error:
         return _failure(error)
+
+
+def _without_fleet(view: StateSnapshot, name: str) -> web.Response:
+    labels = ", ".join(one.label for one in view.fleets_called(name))
+    if not labels:
+        return fleet_not_found(view, name)
+    return _refusal(
+        "BadRequest", f"several fleets are called {name}", f"name one of them: {labels}"
+    )
 
 
 async def _outcome(desk: ActionDesk, visit: Visit) -> Outcome:

@@ -83,10 +83,15 @@ class Offers:
         fleet = state.accepted_spec.fleet
         if approval := self.approval(state):
             yield approval
-        if fleet is None or fleet.absent or state.accepted_spec.freeze is not None:
+        if fleet is None or fleet.absent:
             return
         observed = state.last_plan_report.observed if state.last_plan_report else None
         fleet = with_interventions(fleet, observed.scale_set if observed else None)
+        pause = self._offer(state, "resume" if fleet.suspended else "pause", state.label)
+        if state.accepted_spec.freeze is not None:
+            # Only a daemon can pause a fleet without a valid spec.
+            yield from [pause] * self.enabled
+            return
         yield from self._for_rollouts(state) if fleet.update.rolling else ()
         pool = fleet.pools[0]
         named = ("--pool", pool.name) if len(fleet.pools) > 1 else ()
@@ -97,7 +102,7 @@ class Offers:
         )
         yield self._offer(state, "scale", state.label, *named, *count)
         if self.enabled or not fleet.suspensions:
-            yield self._offer(state, "resume" if fleet.suspended else "pause", state.label)
+            yield pause
 
     def for_instance(self, state: FleetState, name: str) -> Iterator[Offer]:
         """Yield the actions for a VM that the fleet manages, the usual ones first."""

@@ -80,7 +80,7 @@ class ActionPages:
             return self._form(visit, form, _with_labels(str(error), visit.action), 409)
 
     def _visit(self, request: web.Request, token: str | None) -> Visit:
-        state = self.desk.deps.store.view().fleet(request.match_info["fleet"])
+        state = self.desk.deps.store.view().only_fleet(request.match_info["fleet"])
         action = request.match_info["action"]
         if state is None or action not in ACTIONS:
             page = self._render("missing.html", title="Not found", why="no such fleet or action")

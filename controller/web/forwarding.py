@@ -142,8 +142,10 @@ class Forwarding:
         return response
 
     def _fleet(self, request: web.Request) -> FleetState | None:
-        name = request.match_info.get("fleet")
-        return None if name is None else self.store.view().fleet(name)
+        name, view = request.match_info.get("fleet"), self.store.view()
+        if name is None:
+            return None
+        return view.only_fleet(name) if "action" in request.match_info else view.fleet(name)
 
     async def _pass_on(
         self, request: web.Request, state: FleetState, holder: Holder

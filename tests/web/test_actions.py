@@ -109,7 +109,7 @@ def test_what_the_state_forbids(tmp_path: Path) -> None:
         site.spec.write_text(site.spec.read_text().replace("minReplicas", "minReplica"))
         site.setup.service.rescan()
         await site.setup.host.sleep(10)
-        assert "the fleet is frozen" in (await site.post("pause", USER)).text
+        assert "the fleet is frozen" in (await site.post("scale", USER, replicas="2")).text
 
     run_site(tmp_path, story, proxy())
 
@@ -258,7 +258,10 @@ def test_foreign_specs_show_the_edit(tmp_path: Path, kind: str) -> None:
         (f"ana {ANA} # {BOB}", 0o600, "comments need a line"),
         (f"{HEX} ana.lindqvist@example.com", 0o600, "looks like a name"),
         (f"{HEX} ana-lindqvist-of-the-payments-team", 0o600, "looks like a name"),
-        (f"ana {HEX} team=payments-platform-europe", 0o600, "looks like a name"),
+        (f"ana {HEX} team=payments-platform-europe", 0o600, "followed by a label selector"),
+        (f"{HEX} 3f2a9c41-b7d0-4e1a-9c41-b7d04e1a9c41", 0o600, "looks like a name"),
+        (f"ana {ANA} -lteam=payments,env=production", 0o600, "followed by a label selector"),
+        (f"ana {ANA} team=payments,env=production", 0o600, "followed by a label selector"),
         (f"ana {ANA} -l team=a;b", 0o600, "followed by a label selector"),
         (f"ana {ANA} -l team=a\nana {ANA}", 0o600, "other rights"),
         (f"ana {ANA}\nbob {ANA}", 0o600, "the same token"),

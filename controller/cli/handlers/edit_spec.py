@@ -48,6 +48,7 @@ COMMIT_NOTE = (
     "The file is in a git checkout, and the change still has to be committed: "
     "a daemon reads commits, not edited files."
 )
+_MAY_BE_RESUMED = "The scale set cannot be read. If the fleet was resumed through a daemon, it is not paused; repeat this command later."
 
 
 @contextmanager
@@ -76,7 +77,10 @@ def edit_spec(options: CommandOptions, fleet: Fleet, change: SpecChange) -> int:
     if printer.output == "text":
         _print_edit(options, change, edit)
     planned = preview(options, [edit.fleet])
+    edit = replace(edit, fleet=planned.in_force(edit.fleet))
     notes = [*planned.approval_notes(), *_next_steps(options, edit, planned)]
+    if change.action == "pause" and not edit.is_change and planned.result.errors:
+        notes.append(_MAY_BE_RESUMED)
     if printer.output != "text":
         printer.document(
             {

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from controller.cli.handlers.local_actions import CommandOptions
     from controller.cli.handlers.preview import Preview
     from controller.engine.actions.requests import ActionRequest
-    from controller.engine.actions.spec_changes import SpecChange
     from controller.spec.values import Fleet
 
 
@@ -40,21 +39,19 @@ def act(options: CommandOptions, requests: Sequence[ActionRequest]) -> int:
         return act_in_azure(options, list(asked.values()))
     if request.action is ActionName.APPROVE:
         request = replace(request, approval=_token(options, fleet, request.approval))
-    with edit_errors():
-        change = spec_change(request, fleet)
-    if _is_overruled(options, request, fleet, change):
-        if not change.is_needed:
+    if _is_overruled(options, request, fleet):
+        if request.action is ActionName.PAUSE or not fleet.suspended:
             return act_in_azure(options, [(fleet, request)])
         write_or_plan(options, [(replace(fleet, suspended=False), request)])
+    with edit_errors():
+        change = spec_change(request, fleet)
     return edit_spec(options, fleet, change)
 
 
-def _is_overruled(
-    options: CommandOptions, request: ActionRequest, fleet: Fleet, change: SpecChange
-) -> bool:
+def _is_overruled(options: CommandOptions, request: ActionRequest, fleet: Fleet) -> bool:
     """Whether a pause or a resumption in a tag would make the spec ineffective. An edit that pauses does not wait for Azure."""
     is_resume = request.action is ActionName.RESUME
-    if not (is_resume or (request.action is ActionName.PAUSE and not change.is_needed)):
+    if not (is_resume or (request.action is ActionName.PAUSE and fleet.suspended)):
         return False
     pause = read_pause(options, fleet)
     return pause is not None and (pause.what == PAUSED) == is_resume

@@ -19,7 +19,7 @@ from controller.cli.handlers.reconcile_output import Result
 from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.suggested_command import suggested_command
 from controller.core.model import manager
-from controller.core.model.interventions import Intervention, pause_of
+from controller.core.model.interventions import Intervention, pause_of, with_interventions
 from controller.core.model.tags import MANAGER
 from controller.engine.observe.fleet import observe_scale_set
 from controller.engine.observe.other_fleets import fleets_of_command
@@ -46,6 +46,12 @@ class Preview:
     result: Result
     code: Exit = Exit.DONE
     daemons: dict[str, manager.ManagerRecord] = field(default_factory=dict)
+
+    def in_force(self, fleet: Fleet) -> Fleet:
+        """Return a fleet with the pause that the tags of its scale set have, if they were read."""
+        seen = (one.observed for one in self.result.reports if one.fleet == fleet.title)
+        observed = next(seen, None)
+        return with_interventions(fleet, observed.scale_set if observed else None)
 
     def approval_notes(self, *, name_files: bool = False) -> Iterator[str]:
         """Yield the command for each plan that waits for approval. ``name_files``: the specs are not in ``--specs``."""

@@ -17,6 +17,7 @@ from controller.core.context import hook_answers
 from controller.core.disruption.disruption_notes import is_watched
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.model.interventions import with_interventions
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
@@ -159,7 +160,8 @@ def _activity(report: PassReport, plan: Plan, fleet: Fleet) -> str:
     if parts:
         return ", ".join(parts) + _rollout_progress(plan)
     if report.converged:
-        return "suspended" if fleet.suspended else "matches its spec"
+        scale_set = report.observed.scale_set if report.observed else None
+        return "suspended" if with_interventions(fleet, scale_set).suspended else "matches its spec"
     reasons = report.status.mismatches if report.status else ()
     if reasons:
         return next(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.disruption.pace import read_pace
-from controller.core.model import young_spot
+from controller.core.model import interventions, young_spot
 from controller.core.model.availability import Phase, classify
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
@@ -44,6 +44,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     records = records_by_name(observed) if memory.hook_answers else {}
     return replace(
         proven_surge.remember(memory, observed, now),
+        pause=interventions.pause_to_keep(observed),
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         failed_requests=tuple(

@@ -11,12 +11,13 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
-from controller.core.model.tags import APPROVAL, PAUSE, VALUE_LIMIT
+from controller.core.model.tags import APPROVAL, FLEET, PAUSE, VALUE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
+    from controller.core.model.observed import Observed
     from controller.spec.values import Fleet
     from providers.base import ScaleSet
 
@@ -55,7 +56,11 @@ def spec_of(fleet: Fleet) -> str:
 
 def pause_of(fleet: Fleet, scale_set: ScaleSet | None) -> Intervention | None:
     """Return the pause or the resumption in force. A tag that cannot be read is a pause."""
-    found = parse(scale_set.tags.get(PAUSE)) if scale_set else None
+    return _pause_in(fleet, scale_set.tags) if scale_set else None
+
+
+def _pause_in(fleet: Fleet, tags: Mapping[str, str]) -> Intervention | None:
+    found = parse(tags.get(PAUSE))
     if found is not None and found.what == RESUMED:
         return found if found.spec == spec_of(fleet) else None
     return found and replace(found, what=PAUSED)
@@ -71,15 +76,39 @@ def with_interventions(fleet: Fleet, scale_set: ScaleSet | None) -> Fleet:
     """Return the fleet as if its spec had the pause and the approval of its scale set."""
     if scale_set is None or not (PAUSE in scale_set.tags or APPROVAL in scale_set.tags):
         return fleet
-    if pause := pause_of(fleet, scale_set):
-        is_paused = pause.what == PAUSED
-        fleet = replace(
-            fleet, suspended=is_paused, paused_by=pause.owner, pause_reason=pause.reason
-        )
+    fleet = with_pause(fleet, scale_set.tags)
     tokens = (fleet.approval or "").split()
     if (approval := approval_of(fleet, scale_set)) and approval.what not in tokens:
         fleet = replace(fleet, approval=" ".join((*tokens, approval.what)))
     return fleet
+
+
+def with_pause(fleet: Fleet, tags: Mapping[str, str]) -> Fleet:
+    """Return the fleet as if its spec had the pause or the resumption in these tags of its scale set."""
+    pause = _pause_in(fleet, tags)
+    if pause is None:
+        return fleet
+    is_paused = pause.what == PAUSED
+    return replace(fleet, suspended=is_paused, paused_by=pause.owner, pause_reason=pause.reason)
+
+
+def pause_to_keep(observed: Observed) -> str:
+    """Return the tag of a pause, to remember it; empty if there is none.
+
+    A resumption leaves the name of the fleet on the scale set. Without that tag, it could not be told from a loss.
+    """
+    tags = observed.scale_set.tags if observed.scale_set else {}
+    found = parse(tags.get(PAUSE))
+    return tags[PAUSE] if found and found.what != RESUMED and FLEET in tags else ""
+
+
+def with_kept_pause(fleet: Fleet, observed: Observed, kept: str) -> Observed:
+    """Give a scale set that has lost the tags of Evenkeel the pause that it had, so that only a person ends one."""
+    found = observed.scale_set
+    if not kept or found is None or FLEET in found.tags or PAUSE in found.tags:
+        return observed
+    tags = {**found.tags, FLEET: fleet.name, PAUSE: kept}
+    return replace(observed, scale_set=replace(found, tags=tags), has_lost_pause=True)
 
 
 def without_ended(fleet: Fleet, tags: Mapping[str, str]) -> Mapping[str, str]:

@@ -261,6 +261,7 @@ class Memory:
         waits: What Azure is doing for the VMs, and how long that has taken before.
         follow_ups: How many passes in a row have recorded something with which the next one continues.
         exact_times: When times in the tags, which are rounded up, were first known to be stored.
+        pause: The tag ``evenkeel-pause`` at the last observation, if it paused the fleet.
     """
 
     unavailable: tuple[UnavailableOffering, ...] = ()
@@ -301,6 +302,7 @@ class Memory:
     waits: tuple[Wait, ...] = field(default=(), compare=False)
     follow_ups: int = field(default=0, compare=False)
     exact_times: tuple[tuple[str, datetime], ...] = ()
+    pause: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -378,6 +380,7 @@ class Observed:
         notices: The eviction notices that the daemon has accepted; None without any.
         jobs: The metric of ``scaleIn.idleFirst``; None if this process reads no metrics.
         gone: VMs whose ``Gone`` hooks are due, and that a read by name has not found.
+        has_lost_pause: The pause in the tags of ``scale_set`` is that of ``Memory``, and has to be written again.
     """
 
     observed_at: datetime
@@ -409,6 +412,7 @@ class Observed:
     gone: tuple[str, ...] = ()
     notices: Notices | None = field(default=None, repr=False)
     exact_times: tuple[tuple[str, datetime], ...] = ()
+    has_lost_pause: bool = False
     results: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this observation. A changed copy starts without results."""
 

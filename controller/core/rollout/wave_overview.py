@@ -12,6 +12,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
+from controller.core.model.interventions import with_pause
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
 from controller.core.rollout import image_history, versions
@@ -192,7 +193,7 @@ def _fleet_state(
     wave = policy.wave_of(fleet.labels)
     if tags is None:
         return FleetRolloutState(fleet, wave, _UNREAD, None)
-    record = parse_record(tags.get(WAVE), now)
+    fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
     why = _unfinished(fleet, record, progress)
     if fleet.suspended and why in {_ROLLING, _WAITING}:

@@ -17,9 +17,10 @@ from controller.core.model.availability import (
     classify,
 )
 from controller.core.model.disruptions import Stage
+from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import REPLACEMENTS, Reason
-from controller.core.protection import deletion_blockers, takeover
+from controller.core.protection import deletion_blockers, suspension, takeover
 from controller.core.scaling.batches import delete_batch
 from controller.core.warm_pool.record import is_deallocated
 from controller.spec.values import Action
@@ -89,11 +90,12 @@ def confirm_victims(
     """Check victims against an observation made immediately before the delete request.
 
     A victim is kept if it no longer exists, is already being deleted, is not managed, is locked or held, runs
-    again although it was to be deleted as failed, or belongs to a fleet whose deletion was cancelled.
+    again although it was to be deleted as failed, or belongs to a fleet that was paused or whose deletion was cancelled.
     """
     obstacle = takeover.block(fleet, fresh, now)
-    if obstacle is not None:
-        return ConfirmedVictims((), dict.fromkeys(names, obstacle.detail))
+    pause = suspension.describe_pause(with_interventions(fleet, fresh.scale_set))
+    if obstacle is not None or pause:
+        return ConfirmedVictims((), dict.fromkeys(names, obstacle.detail if obstacle else pause))
     window = serials.OpenSerials("", Serials(1, 1), (), ())
     blockers = deletion_blockers.find_deletion_blockers(fleet, fresh, window, now)
     by_name = {member.name.lower(): member for member in fresh.members}

@@ -33,7 +33,8 @@ class Change:
 
     ``what`` is its sentence in the audit trail. ``tags`` are new values for the scale set; an empty one removes the tag.
     ``step`` is the request for one VM that follows them; with ``is_step_optional``, a pass makes up for its failure.
-    ``warnings`` are what a person should know before confirming. ``headline``, ``notes`` and ``document`` are the output.
+    ``warnings`` are what a person should know before confirming, and ``basis`` other facts with which a confirmation ends.
+    ``headline``, ``notes`` and ``document`` are the output.
     """
 
     what: str
@@ -42,6 +43,7 @@ class Change:
     step: Tag | Operate | None = None
     is_step_optional: bool = False
     warnings: tuple[str, ...] = ()
+    basis: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     document: Document = field(default_factory=dict)
 

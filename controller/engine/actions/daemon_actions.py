@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.later_steps import with_later_steps
 from controller.core.model.events import Event
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.protection.approval_tokens import is_token_of
+from controller.engine.actions.changes import Change
 from controller.engine.actions.instance_checks import WHO_ACTS
 from controller.engine.actions.proposals import PlanChangedError, Proposal
 from controller.engine.actions.requests import ActionError
@@ -62,6 +63,7 @@ _ELSEWHERE = {
 }
 _IN_FILE = "The approval is stored in the state directory of this daemon. Another replica that gets the fleet first asks again."
 _TOKEN = re.compile(r"evenkeel/approve: ([0-9a-f]{12})")
+_NAMING_A_TOKEN = frozenset({Prevented.OTHER_CONTROLLER, Prevented.APPROVAL})
 _SUSPENDING = frozenset({ActionName.PAUSE, ActionName.RESUME})
 
 
@@ -83,11 +85,18 @@ class DaemonActions:
     async def carry_out(self, request: ActionRequest, confirmed: Confirmed) -> Proposal:
         """Act if that still leads to what was confirmed. Raises ``ActionError`` and ``PlanChangedError``."""
         async with self._turn(request):
-            proposal = await self._proposal(request, dry_run=False)
-            if proposal.by_hand or not confirmed.covers(proposal.confirmed):
-                raise PlanChangedError(await self._proposal(request, dry_run=True))
+            proposal = await self._covered(request, confirmed)
             # A client that disconnects must not leave a change without its record.
-            return await shield(self._write(proposal)) if proposal.is_needed else proposal
+            return (
+                await shield(self._write(proposal, confirmed)) if proposal.is_needed else proposal
+            )
+
+    async def _covered(self, request: ActionRequest, confirmed: Confirmed) -> Proposal:
+        """Return what an action leads to now. Raises ``PlanChangedError`` if that is more than was confirmed."""
+        proposal = await self._proposal(request, dry_run=False)
+        if proposal.by_hand or not confirmed.covers(proposal.confirmed):
+            raise PlanChangedError(await self._proposal(request, dry_run=True))
+        return proposal
 
     @asynccontextmanager
     async def _turn(self, request: ActionRequest) -> AsyncIterator[None]:
@@ -141,7 +150,7 @@ class DaemonActions:
         """Return the part of an action that is written to a file, with the fleet as it is afterwards."""
         proposal = Proposal(request=request, fleet=fleet, what="", headline="")
         is_approval = request.action is ActionName.APPROVE
-        if not request.is_about_spec:
+        if not request.is_about_spec or _needs_tag(request, state):
             return proposal
         text = self._service.text_of(state.accepted_spec)
         if text is None:
@@ -215,11 +224,16 @@ class DaemonActions:
             await self._service.host.run_in_thread(whole), ObservedFleet(fleet, observed)
         )
 
-    async def _write(self, proposal: Proposal) -> Proposal:
+    async def _write(self, proposal: Proposal, confirmed: Confirmed) -> Proposal:
         service, request, fleet = self._service, proposal.request, proposal.fleet
-        if proposal.decided is not None:
+        if (decided := proposal.decided) is not None:
+
+            async def again() -> Decided:
+                found = await self._covered(request, confirmed)
+                return found.decided or replace(decided, change=Change(what="", headline=""))
+
             writer = self._writer(request, self._in_force(request)[0])
-            proposal = _with_change(proposal, await writer.write(proposal.decided))
+            proposal = _with_change(proposal, await writer.write(decided, again))
         recorder = EditRecorder(service.trail, self._actor(request), fleet.revision)
         action, why = str(request.action), request.sentence(proposal.what)
         if proposal.edit is not None:
@@ -252,7 +266,8 @@ def waiting_token(state: FleetState) -> str | None:
     if planned.approval:
         return None if planned.approval.given else planned.approval.token
     # A takeover and a second fleet block the whole plan, and name their token.
-    named = (token for one in planned.blocked for token in _TOKEN.findall(one.detail))
+    causes = (one for one in planned.blocked if one.reason in _NAMING_A_TOKEN)
+    named = (token for one in causes for token in _TOKEN.findall(one.detail))
     return next((token for token in named if is_token_of(fleet, token)), None)
 
 
@@ -268,6 +283,14 @@ def _token_to_approve(request: ActionRequest, state: FleetState) -> str:
             hint="it belongs to another fleet, or the spec has changed since",
         )
     return token
+
+
+def _needs_tag(request: ActionRequest, state: FleetState) -> bool:
+    """Whether an edit would have no effect: the fleet is frozen, or another controller has it with its own specs."""
+    planned = state.last_plan_report.plan if state.last_plan_report else None
+    if request.action is ActionName.PAUSE and planned and planned.is_managed_elsewhere:
+        return True
+    return request.action in _SUSPENDING and state.accepted_spec.freeze is not None
 
 
 def _is_deletion(state: FleetState) -> bool:

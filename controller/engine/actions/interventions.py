@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.interventions import PAUSED, RESUMED, Intervention, spec_of
+from controller.core.model.interventions import PAUSED, RESUMED, Intervention, pause_of, spec_of
 from controller.core.model.suggestions import suggest
 from controller.core.model.tags import APPROVAL, PAUSE
 from controller.engine.actions.changes import Change, outcome_word
@@ -20,7 +20,9 @@ def pause(request: ActionRequest, situation: Situation) -> Change:
     """Return the tag that pauses a fleet, unless it is paused."""
     what, fleet = "pauses the fleet", situation.context.fleet
     if fleet.suspended:
-        return _change(request, situation, what, {}, "It is already paused.")
+        by_spec = pause_of(fleet, situation.context.observed.scale_set) is None
+        note = f"It is already paused{' by its spec, until an edit removes suspend' * by_spec}."
+        return _change(request, situation, what, {}, note)
     tags = {PAUSE: _text(request, situation, PAUSED)}
     note = f"The spec is not edited, and no edit ends the pause: it lasts until {suggest('resume', fleet.title)}."
     return _change(request, situation, what, tags, note)

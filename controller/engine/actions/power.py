@@ -16,6 +16,7 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.suggestions import suggest
+from controller.core.model.tags import LEAVING, TAG_LIMIT
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance
 from controller.engine.actions import instance_checks
@@ -118,13 +119,21 @@ def _decide(
             (first, instance_checks.WHO_ACTS, *notes),
         )
     wanted = _records_now(context, member, action)
-    if action is Action.START and not instance_checks.has_room(context, wanted):
+    if action is Action.START and not (
+        _has_tag(context) and instance_checks.has_room(context, wanted)
+    ):
         return Decision(_REQUESTED, {})
     return Decision(
         _RECORDED if action is Action.DRAIN else _REQUESTED,
         records_value(context, wanted),
         notes,
     )
+
+
+def _has_tag(context: PlanningContext) -> bool:
+    """Whether the scale set has the tag for disruption records, or room for it."""
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    return LEAVING in found or len(found) < TAG_LIMIT
 
 
 def _records_now(

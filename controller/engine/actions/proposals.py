@@ -76,6 +76,7 @@ class Proposal:
             self.fleet.spec_digest,
             self.what,
             self.warnings,
+            self.decided.change.basis if self.decided else (),
             self.edit.diff if self.edit else "",
             (approval.token, approval.given) if approval else (),
         ]

@@ -70,6 +70,7 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
         what=f"{_VERBS[action]} the rollout" + (f" of pool {pool}" if pool else ""),
         headline=headline,
         tags=tags,
+        basis=_basis(context, action, pool),
         notes=tuple(notes),
         document={
             "fleet": fleet.title,
@@ -77,6 +78,19 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
             "pool": pool,
             "dryRun": situation.is_dry_run,
         },
+    )
+
+
+def _basis(context: PlanningContext, action: Command, pool: str | None) -> tuple[str, ...]:
+    """Say what an action applies to. The same VMs are replaced whichever step is promoted, so the plan does not show that."""
+    if action is Command.PAUSE:
+        return ()
+    progress = advance.advance(context)
+    return tuple(
+        f"{one.key} {one.target} {one.image} {one.good} {one.state}"
+        + f" {one.pause}" * (action is not Command.UNDO)
+        + f" {one.step} {one.waits is None}" * (action is Command.PROMOTE)
+        for one in map(progress.__getitem__, sorted(control.pools_for(context, action, pool)))
     )
 
 

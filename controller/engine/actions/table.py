@@ -200,9 +200,10 @@ ACTIONS: Mapping[ActionName, Definition] = {
     ActionName.PAUSE: Definition(
         "Pause a fleet: it is observed, but not scaled, repaired or updated.",
         _SUSPEND,
+        when_frozen=True,
         only_stops=True,
     ),
-    ActionName.RESUME: Definition("Resume a paused fleet.", _SUSPEND),
+    ActionName.RESUME: Definition("Resume a paused fleet.", _SUSPEND, when_frozen=True),
     ActionName.APPROVE: Definition(
         "Approve a pending plan, such as a large deletion.",
         "the annotation evenkeel/approve in the spec; if the daemon cannot write that, the tag evenkeel-approval of the "
@@ -268,7 +269,7 @@ ACTIONS: Mapping[ActionName, Definition] = {
         (*_DISRUPTION, _ERASE),
     ),
     ActionName.ROLLOUT_PAUSE: Definition(
-        "Start no further replacements.", _ROLLOUT, _OF_ROLLOUT, only_stops=True
+        "Start no further replacements.", _ROLLOUT, _OF_ROLLOUT, when_frozen=True, only_stops=True
     ),
     ActionName.ROLLOUT_RESUME: Definition("Continue after a pause.", _ROLLOUT, _OF_ROLLOUT),
     ActionName.ROLLOUT_PROMOTE: Definition(

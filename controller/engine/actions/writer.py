@@ -149,14 +149,16 @@ class Writer:
             return report
         return replace(report, plan=replace(situation.plan, steps=(step, *situation.plan.steps)))
 
-    async def write(self, decided: Decided) -> Decided:
-        """Carry out a change. If the scale set has changed meanwhile, decide again; return the change that was made."""
+    async def write(
+        self, decided: Decided, again: Callable[[], Awaitable[Decided]] | None = None
+    ) -> Decided:
+        """Carry out a change. If the scale set has changed meanwhile, decide ``again``; return the change that was made."""
         request, fleet = decided.request, decided.situation.spec
         # Starting a VM takes nothing out of service, and may be what ends an outage.
         is_start = request.action is ActionName.START
         try:
             decided = await self._write_tags(
-                decided, lambda: self.decide(fleet, request), is_urgent=is_start
+                decided, again or (lambda: self.decide(fleet, request)), is_urgent=is_start
             )
         except NotWrittenError as error:
             if not is_start:
@@ -191,8 +193,10 @@ class Writer:
     ) -> Decided:
         """``is_urgent``: fail rather than wait for a deletion."""
         attempts, polls = 0, 0
+        # The write may cancel a batch deletion. A pause is meant to, and the next batch would begin while it waits.
+        waits = decided.request.action is not ActionName.PAUSE
         while (wanted := decided.scale_set) is not None:
-            if self._is_deleting(decided.situation):
+            if waits and self._is_deleting(decided.situation):
                 await self._wait_for_deletion(decided.situation, self.polls if is_urgent else polls)
                 polls += 1
             else:

@@ -158,14 +158,22 @@ class StateSnapshot:
         """Whether it is still unknown which fleets there are, because the specs have not been read since the start."""
         return not (self.accepted or self.fleets)
 
+    def fleets_called(self, name: str) -> list[FleetState]:
+        """Return all fleets that a name, ``GROUP/NAME`` or key fits, in any case."""
+        wanted = name.lower()
+        return [one for one in self.fleets if wanted in forms_of(one.name.lower(), one.key)]
+
+    def only_fleet(self, name: str) -> FleetState | None:
+        """Find the fleet for a change; None also if the name fits several."""
+        found = self.fleets_called(name)
+        return found[0] if len(found) == 1 else None
+
     def fleet(self, name: str) -> FleetState | None:
         """Find a fleet by name, ``GROUP/NAME`` or key, in any case. Of several with one name, prefer one that was observed."""
-        wanted = name.lower()
-        found = [one for one in self.fleets if wanted in forms_of(one.name.lower(), one.key)]
         # If a spec names another scale set by mistake, the fleet with this name is the one that has been observed.
         # One that another process holds counts as observed, so that all daemons choose the same.
         return max(
-            found,
+            self.fleets_called(name),
             key=lambda one: one.last_plan_report is not None or not one.has_lease,
             default=None,
         )

@@ -216,20 +216,13 @@ def _reservation_message(work: ExecutionContext) -> str:
 async def write_settled(work: ExecutionContext, progress: Progress) -> Progress:
     """Update the tags of the scale set after a pass: resolved serial numbers and refused sizes."""
     is_skipped = (
-        limits.is_observe_only(work.fleet)
+        (limits.is_observe_only(work.fleet) and not work.observed.has_lost_pause)
         or work.plan.scale_set_deleting
         or work.plan.is_managed_elsewhere
     )
     if progress.stopped or progress.scale_set is None or is_skipped or _update_failed(progress):
         return progress
-    wanted = scale_set_tags.after_pass(
-        work.fleet,
-        _with_scale_set(work.observed, progress.scale_set),
-        work.plan,
-        progress.memory,
-        never_created=progress.never_created,
-        now=work.clock.now,
-    )
+    wanted = _settled_tags(work, progress, progress.scale_set)
     if wanted is None:
         return progress
     if progress.deleting:
@@ -248,6 +241,22 @@ async def write_settled(work: ExecutionContext, progress: Progress) -> Progress:
     sentence = "updated the scale set tags"
     return replace(
         progress.with_outcomes(accepted(Verb.SETTLE, None, sentence)), scale_set=scale_set
+    )
+
+
+def _settled_tags(
+    work: ExecutionContext, progress: Progress, scale_set: ScaleSet
+) -> Mapping[str, str] | None:
+    # The plan of a paused fleet has no records, so the other lost tags are written after the pause.
+    if work.observed.has_lost_pause:
+        return scale_set.tags
+    return scale_set_tags.after_pass(
+        work.fleet,
+        _with_scale_set(work.observed, scale_set),
+        work.plan,
+        progress.memory,
+        never_created=progress.never_created,
+        now=work.clock.now,
     )
 
 

@@ -19,7 +19,7 @@ from controller.core.migration.record import read_record
 from controller.core.migration.state import needs_old_set
 from controller.core.model import tags, unavailable_offerings, young_spot
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.interventions import with_interventions
+from controller.core.model.interventions import with_interventions, with_kept_pause
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot, update_members
 from controller.core.placement import network_preflight
@@ -134,6 +134,7 @@ async def observe_fleet(
         clock_since=memory.clock_since if memory else None,
         exact_times=memory.exact_times if memory else (),
     )
+    observed = with_kept_pause(fleet, observed, memory.pause if memory else "")
     fleet = with_interventions(fleet, observed.scale_set)
     observed = await read_old_set(fleet, provider, clock, observed)
     # The network matters only for creations, so it is read only if VMs are missing.

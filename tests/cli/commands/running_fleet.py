@@ -6,10 +6,13 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from controller.cli.handlers.load_specs import read_specs
 from controller.cli.handlers.open_provider import composed
 from controller.engine.setup.compose import Settings
+from providers.base import ScaleSetRequest
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from contextlib import AbstractContextManager
 
     from controller.engine.setup.compose import Composition
@@ -60,6 +63,15 @@ class RunningFleet:
             assert own.region is not None
             own.region.use(new.region.scenario)
             own.region.world.changes += 1
+
+    def change_tags(self, change: Callable[[dict[str, str]], dict[str, str]]) -> None:
+        """Change the tags of the scale set, as another tool does."""
+        [fleet] = read_specs((str(self.shell.folder / PATH),)).fleets
+        with self.opened() as own:
+            found = own.run(own.provider.observe(fleet.ref, ())).scale_set
+            assert found is not None
+            request = ScaleSetRequest(found.zones, found.fault_domain_count, change({**found.tags}))
+            own.run(own.provider.put_group(fleet.ref, request, etag=found.etag))
 
     def opened(self) -> AbstractContextManager[Composition]:
         """Open the region, as a command does."""

@@ -10,6 +10,7 @@ import pytest
 
 from controller.engine.setup.leases import this_process
 from controller.engine.system.state_directory import locked_directory
+from tests.cli.commands.running_fleet import RunningFleet
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
@@ -243,3 +244,14 @@ def test_apply_loses_no_spec(shell: Shell) -> None:
     shell.run("apply", "-f", shell.write("specs/web.yaml.new", web))
     assert (text(shell, every), count(shell)) == (web + paused, 0)
     assert shell.run("diff").code == 1
+
+
+def test_pause_in_a_tag_is_resumed(shell: Shell) -> None:
+    """Commands say that a tag pauses the fleet, and resume removes it also if the spec suspends single processes."""
+    listed = 'suspend: [{process: Repair, owner: bob, reason: test, until: "2099-01-01T00:00:00Z"}]'
+    fleet = RunningFleet.create(shell, listed)
+    fleet.change_tags(lambda found: found | {"evenkeel-pause": "pause;oana"})
+    assert "matches its spec" not in shell.run("reconcile", "specs", "--until-converged").err
+    assert "While the fleet is paused" in shell.run("scale", "web", "--replicas", "4").out
+    assert shell.run("resume", "web").out.startswith("resume web: recorded")
+    assert "is not paused" in shell.run("resume", "web").err

@@ -315,3 +315,18 @@ def test_stop_in_progress_outlasts_a_replacement(shell: Shell) -> None:
         opened.region.world.changes += 1
     fleet.reconcile()
     assert fleet.states()["web-000001"] == "Stopped"
+
+
+def test_start_needs_no_room_for_a_tag(shell: Shell) -> None:
+    """A stopped VM is started although its scale set has 50 tags."""
+    fleet = RunningFleet.create(shell)
+    assert shell.run("stop", "web/web-000001").code == 0
+    fleet.reconcile()
+    fleet.change_tags(lambda found: _filled(found, without="evenkeel-leaving"))
+    started = shell.run("start", "web/web-000001")
+    assert started.out == "start web/web-000001: requested\n", started.err
+
+
+def _filled(found: dict[str, str], *, without: str) -> dict[str, str]:
+    kept = {name: text for name, text in found.items() if name != without}
+    return kept | {f"own-{number}": "x" for number in range(50 - len(kept))}

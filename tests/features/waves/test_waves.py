@@ -206,3 +206,12 @@ def test_two_hundred_fleets_ask_at_once() -> None:
     record = {tags.WAVE: Record(Status.WAITING, queued_at=NOW).text}
     overview = build_overview(Policy(max_rolling=5), ((fleet, record) for fleet in fleets), NOW)
     assert sum(overview.limit_obstacle(fleet, NOW) is None for fleet in fleets) == 5
+
+
+def test_paused_fleet_leaves_the_queue() -> None:
+    """A fleet that is paused in a tag while it waits for its turn does not keep the next one waiting."""
+    (one,) = ManyFleets(Policy(), {"web": "dev"}).fleets.values()
+    first, second = (replace(one, name=name, ref=replace(one.ref, name=name)) for name in "ab")
+    record = {tags.WAVE: Record(Status.WAITING, queued_at=NOW).text}
+    found = ((first, record | {tags.PAUSE: "pause"}), (second, record))
+    assert build_overview(Policy(max_rolling=1), found, NOW).limit_obstacle(second, NOW) is None
