@@ -119,7 +119,7 @@ class _Counting(Middleware):
         return await call_next()
 
 
-def fleet_of(case: Case, vms: int, *, is_edited: bool) -> Fleet:
+def fleet_of(case: Case, vms: int, *, is_edited: bool, name: str = "web") -> Fleet:
     """Return the spec of a case before or after its event. The fleet has three zones, a load balancer and the health extension."""
     template = {
         "image": {"publisher": "Canonical", "offer": "ubuntu-24_04-lts", "sku": "server"}
@@ -144,7 +144,7 @@ def fleet_of(case: Case, vms: int, *, is_edited: bool) -> Fleet:
     }
     if is_edited and case.event == "operation":
         spec["operations"] = [{"id": "once", "do": "Restart", "members": "all"}]
-    head = {"apiVersion": "evenkeel/v1alpha1", "kind": "Fleet", "metadata": {"name": "web"}}
+    head = {"apiVersion": "evenkeel/v1alpha1", "kind": "Fleet", "metadata": {"name": name}}
     with TemporaryDirectory() as folder:
         (Path(folder) / "web.yaml").write_text(json.dumps({**head, "spec": spec}), encoding="utf-8")
         compiled = compile_specs(read_sources([folder]).files)

@@ -52,6 +52,8 @@ _RECORDS = frozenset({Verb.ENSURE_SET, Verb.RESERVE, Verb.SETTLE})
 
 _CREATION = _RECORDS | {Verb.CREATE}
 
+_TOLERANCE = 0.001
+"""Seconds by which sums of times may differ."""
 _TURN_TIME = timedelta(minutes=5)
 """How long a fleet may take to begin after the fleets that it waits for are done."""
 _FAILED = frozenset({Verdict.FAILED, Verdict.UNREACHABLE})
@@ -98,11 +100,12 @@ async def converge(  # noqa: PLR0913 -- optional parameters are keywords
     history = _Progress(fleets, reuses_reads=reads_parts(provider))
     # Fleets that are converged count, although they take no further pass.
     others = fleets_of_command((*fleets, *beside), provider, clock)
+    due = history.open
     while True:
         history.rounds += 1
         memories = {name: report.memory for name, report in history.latest.items()}
         reports = await reconcile_once(
-            history.open,
+            due,
             provider,
             clock,
             memories=memories,
@@ -117,11 +120,16 @@ async def converge(  # noqa: PLR0913 -- optional parameters are keywords
             on_pass(report)
         left = end_at - clock.elapsed
         end = history.end(clock.now + timedelta(seconds=left), is_over=left <= 0)
+        if end is not None and left > 0 and any(one not in due for one in history.open):
+            # What this round has done may let a fleet continue that took no part in it.
+            due = history.open
+            continue
         if end is not None:
             seconds = timeout_seconds - left
             return Convergence(history.reports, end, history.rounds, seconds)
         suggested = services.suggested_wait()
-        wait = min(history.wait_seconds(suggested), max(1.0, left))
+        wait = min(history.wait_seconds(reports, suggested, clock.elapsed), max(1.0, left))
+        due = history.due(clock.elapsed + wait)
         # Azure's wait began with the last change, before the warnings were looked up and the reports printed.
         passed = 0.0 if suggested is None else _seconds_since(reports, clock.now)
         await clock.sleep(wait - min(passed, wait))
@@ -144,6 +152,7 @@ class _Progress:
         self._idle: Counter[str] = Counter()
         self._polling = {fleet.title: Polling() for fleet in fleets}
         self._rejected: Counter[str] = Counter()
+        self._due_at: dict[str, float] = {}
         self._active_at: datetime | None = None
         self._unchanged: dict[str, tuple[datetime, list[tuple[str, str]] | None]] = {}
 
@@ -207,9 +216,23 @@ class _Progress:
             self._active_at = now
         return not is_active and (not queued or now - self._active_at >= _TURN_TIME)
 
-    def wait_seconds(self, suggested: float | None) -> float:
-        """Return the seconds until the first of the open fleets needs another pass."""
-        return min(self._wait_seconds(fleet.title, suggested) for fleet in self.open)
+    def wait_seconds(
+        self, reports: Sequence[PassReport], suggested: float | None, elapsed: float
+    ) -> float:
+        """Note when the fleets of a round need another pass, and return the seconds until the first of all open ones does."""
+        waits = {title: max(0.0, due_at - elapsed) for title, due_at in self._due_at.items()}
+        for report in reports:
+            waits[report.fleet] = self._wait_seconds(report.fleet, suggested)
+            self._due_at[report.fleet] = elapsed + waits[report.fleet]
+        return min(waits[fleet.title] for fleet in self.open)
+
+    def due(self, elapsed: float) -> list[Fleet]:
+        """Return the fleets of the next round. One whose answer is due at a known time goes alone, and all others together."""
+        ready = {one.title for one in self.open if self._due_at[one.title] <= elapsed + _TOLERANCE}
+        untimed = {one.title for one in self.open if not self.latest[one.title].is_timed}
+        titles = ready | untimed if ready & untimed else ready
+        # No fleet is ready in the last round before the timeout.
+        return [one for one in self.open if one.title in titles or not titles]
 
     def _wait_seconds(self, title: str, suggested: float | None) -> float:
         report, earlier = self.latest[title], self.earlier.get(title)

@@ -86,6 +86,9 @@ def after_clock_change(memory: Memory, epoch: int, now: datetime) -> Memory:
         clock_since=now,
         unanswered_deletes=unanswered,
         failed_deletes=(),
+        waits=(),
+        round_held_since=None,
+        exact_times=(),
     )
 
 

@@ -83,7 +83,9 @@ def draining(
     member = one.member
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
-    if record.is_provisional and context.now > (record.drained_at or context.now) + _LATE:
+    # Hooks would take a new start for another drain, so they may be called a little late.
+    late = _LATE if context.fleet.drain and context.fleet.drain.hooks else timedelta()
+    if record.is_provisional and context.now > (record.drained_at or context.now) + late:
         record = replace(record, drained_at=tag_values.next_minute(context.now))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:

@@ -1,4 +1,4 @@
-"""``spec.operations``: actions that are taken once on each VM, in the order of the spec and of the serial numbers.
+"""``spec.operations``: actions that are taken once on each VM, in the order of the spec and of the serial numbers or domains.
 
 A VM that is protected, off, warm, in quarantine or busy with something else is passed over, and gets the operation later.
 """
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 MAX_PASSED = 20
 """How many VMs can be passed over at a time. The tag ``evenkeel-operation`` has to list them."""
 
-_LATER = Blocked(Prevented.BUDGET, "VMs with a lower number come first")
+_LATER = Blocked(Prevented.BUDGET, "other VMs come first")
 _TOO_MANY = Blocked(
-    Prevented.BUDGET, f"{MAX_PASSED} VMs with a lower number cannot get the operation now"
+    Prevented.BUDGET, f"{MAX_PASSED} VMs that come first cannot get the operation now"
 )
 _ONLY_VM = Blocked(
     Prevented.AVAILABILITY,

@@ -12,7 +12,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import marking
 from controller.core.disruption.causes import find_candidates
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.waits import Awaiting
+from controller.core.model.waits import ABOUT_TO_SERVE, Awaiting
 from controller.spec.values import DeletionMode
 
 if TYPE_CHECKING:
@@ -39,12 +39,15 @@ def _awaited(context: PlanningContext) -> Blocked | None:
     has_batch_ended = deletion and deletion.since and not context.by_phase.deleting
     if has_batch_ended and selection.new:
         return Blocked(Prevented.BUDGET, "the next VMs are marked first")
+    # Other work can create VMs without end.
+    held = context.now - (context.memory.round_held_since or context.now)
+    if held.total_seconds() >= 2 * _NEARLY_SECONDS:
+        return None
     usual = sum(one.usual or 0 for one in waits.values() if one.kind is not Awaiting.DELETION)
     for member in context.by_phase.active if usual and len(selection.active) > 1 else ():
         created = member.instance.created_at
         if created and context.availability[member.name].is_starting:
             age = (context.now - created).total_seconds()
             if abs(age - usual) <= _NEARLY_SECONDS:
-                words = f"{member.name} is about to serve, and the VMs of a round leave together"
-                return Blocked(Prevented.BUDGET, words)
+                return ABOUT_TO_SERVE
     return None

@@ -260,6 +260,7 @@ class Memory:
         is_batch_refused: Whether the scale set takes no batch deletion, so that VMs are deleted one by one.
         waits: What Azure is doing for the VMs, and how long that has taken before.
         follow_ups: How many passes in a row have recorded something with which the next one continues.
+        round_held_since: Since when replacements have waited for new VMs that are about to serve.
         exact_times: When times in the tags, which are rounded up, were first known to be stored.
         pause: The tag ``evenkeel-pause`` at the last observation, if it paused the fleet.
     """
@@ -301,6 +302,7 @@ class Memory:
     is_batch_refused: bool = False
     waits: tuple[Wait, ...] = field(default=(), compare=False)
     follow_ups: int = field(default=0, compare=False)
+    round_held_since: datetime | None = field(default=None, compare=False)
     exact_times: tuple[tuple[str, datetime], ...] = ()
     pause: str = ""
 

@@ -6,8 +6,14 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import Blocked, Prevented
+
 if TYPE_CHECKING:
     from datetime import datetime
+
+ABOUT_TO_SERVE = Blocked(
+    Prevented.BUDGET, "new VMs are about to serve, and the VMs of a round leave together"
+)
 
 
 class Awaiting(StrEnum):

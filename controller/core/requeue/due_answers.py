@@ -10,8 +10,12 @@ from math import ceil
 from typing import TYPE_CHECKING
 
 from controller.core.model.disruptions import Stage
-from controller.core.model.waits import Awaiting, Wait
-from controller.core.requeue.next_observation import ROLLING_SECONDS, SETTLING_SECONDS
+from controller.core.model.waits import ABOUT_TO_SERVE, Awaiting, Wait
+from controller.core.requeue.next_observation import (
+    ACTING_SECONDS,
+    ROLLING_SECONDS,
+    SETTLING_SECONDS,
+)
 from controller.core.requeue.polling import SETTLED_SECONDS
 from controller.core.requeue.read_budget import LISTS_PER_SECOND, list_pages
 
@@ -51,8 +55,10 @@ def after_pass(
     )
     is_batch_sent = Awaiting.DELETION in requested
     continues = has_recorded and not is_batch_sent and any(map(_can_continue, plan.disruptions))
+    is_held = any(one.waits == ABOUT_TO_SERVE for one in plan.disruptions)
     return replace(
         memory,
+        round_held_since=(memory.round_held_since or now) if is_held else None,
         waits=tuple(wait for wait in waits if wait != Wait(wait.kind)),
         follow_ups=memory.follow_ups + 1 if continues else 0,
     )
@@ -115,11 +121,11 @@ def _answers(running: Collection[Wait], share: float, now: datetime) -> Iterator
     for wait in running:
         waited = (now - (wait.since or now)).total_seconds()
         if wait.usual is None:
-            yield SETTLING_SECONDS
+            yield ACTING_SECONDS
         elif waited < wait.usual:
             yield wait.usual - waited
         else:
-            yield min(waited * share, SETTLING_SECONDS)
+            yield min(waited * share, ACTING_SECONDS)
 
 
 def _waits_only_for_azure(plan: Plan) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from dataclasses import replace
 from datetime import timedelta
-from statistics import median
+from statistics import median_low
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import bound
@@ -88,10 +88,14 @@ def _shown_round(
         for position, later in enumerate(created[planned.places :])
         if bisect_right(ends, position) == bisect_right(ends, position + planned.places)
     ]
+    # A longer round was interrupted, by a pause or a closed window, or while no process was running.
+    draining = fleet.drain.timeout_minutes * 60 if fleet.drain else 0
+    longest = failures.progress_deadline(fleet).total_seconds() + draining
+    rounds = [seconds for seconds in rounds if seconds <= longest]
     if not rounds:
         return None
     # Nothing shows when a VM began to serve, so the time beside the drain is taken to be half start and half deletion.
-    half = max(0.0, median(rounds) - planned.out) / 2
+    half = max(0.0, median_low(rounds) - planned.out) / 2
     return replace(planned, start=half, out=planned.out + half)
 
 

@@ -16,15 +16,24 @@ from controller.cli.output.progress import fleet_progress
 from controller.cli.output.rollout_text import status_document, status_lines
 from controller.cli.output.screen import Screen
 from controller.cli.simulate.rollout_bound import region_times
+from controller.cli.simulate.run_simulation import START
+from controller.core.context.pending_deletions import after_clock_change
 from controller.core.disruption import bound
 from controller.core.model.observed import Memory
+from controller.core.model.waits import ABOUT_TO_SERVE
 from controller.core.plan import plan
+from controller.engine.converge import EndReason, converge
 from controller.engine.execute.outcome import Verb
+from controller.engine.setup.services import simulation_services
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.rollout_picture import rollout_pictures
+from providers.simulated.provider import SimulatedProvider
+from providers.simulated.region import SimulatedRegion
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template
 from tests.harness.thorough import THOROUGH, one_in
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from controller.engine.pass_report import PassReport
@@ -192,3 +201,91 @@ def test_unknown_end_is_absent(
     found = plan(fleet, replace(report.observed, observed_at=now), report.memory, now)
     assert found.rollouts[0].outdated
     assert found.rollouts[0].expected_end is None
+
+
+def every(web: RunningFleet, seconds: int, is_reached: Callable[[], object]) -> None:
+    """Make passes at a short interval until a condition holds, which must be within half an hour."""
+    for _ in range(1800 // seconds):
+        web.region.clock.advance(seconds)
+        web.one_pass()
+        if is_reached():
+            return
+    pytest.fail(web.transcript())
+
+
+def test_late_pass_does_not_shorten_a_drain() -> None:
+    """If the process restarts between the record of a drain and its first request, connections still get the whole timeout."""
+    web = RunningFleet(drain={"timeoutMinutes": 2})
+    web.edit(replicas=2)
+    every(web, 1, lambda: web.disruption_records)
+    (record,) = web.disruption_records.values()
+    web.region.clock.advance((record.drained_at - web.region.clock.now).total_seconds() + 50)
+    web.new_process()
+    every(web, 5, lambda: len(web.vms) == 2)
+    assert web.requests[-1].minute - web.sent("drain")[0].minute >= 2
+
+
+def test_clock_change_ends_exact_times() -> None:
+    """After the clock was set, a process knows only the stored minutes, and nothing of how long Azure has been working."""
+    web = RunningFleet(update=quick())
+    web.edit(NEW)
+    every(web, 25, lambda: web.memory.exact_times)
+    memory = after_clock_change(web.memory, web.memory.epoch + 1, web.last.ended_at)
+    assert web.memory.waits
+    assert (memory.exact_times, memory.waits) == ((), ())
+
+
+@pytest.mark.slow
+def test_growing_pool_does_not_hold_a_rollout() -> None:
+    """A pool that gets another VM every 20 seconds delays a round of the rollout of another pool by a minute at most."""
+    edited, update = pools(a=18, b=6), {"maxSurge": 1, "maxUnavailable": 8, "steps": []}
+    web = RunningFleet(**edited, placement={"zones": ["1"]}, update=update)
+    web.missing = 8
+    edited["pools"][0]["template"] = template(NEW)
+    for number in range(24):
+        edited["pools"][1]["replicas"] += number % 2 == 0
+        web.edit(**edited)
+        every(web, 10, lambda: True)
+    plans = (one.report.plan for one in web.passes)
+    held = [any(one.waits == ABOUT_TO_SERVE for one in made.disruptions) for made in plans]
+    assert 0 < sum(held) * 10 <= 60
+
+
+@pytest.mark.slow
+def test_pause_does_not_count_as_a_round() -> None:
+    """After a pause of a day, the expected end of a rollout is still within minutes of the real one."""
+    web = RunningFleet(replicas=7, update=quick(maxSurge=1))
+    web.edit(NEW)
+    web.until(lambda: web.images[NEW] == 2 and len(web.vms) == 7)
+    web.command("pause")
+    web.skip(24 * 60)
+    web.command("resume")
+    web.forget()
+    web.converge()
+    ends = [end for one in web.passes if (end := end_in(one.report))]
+    assert max(abs(end - web.last.ended_at) for end in ends) <= timedelta(minutes=10)
+
+
+@pytest.mark.slow
+def test_fleets_of_one_command_keep_their_own_times() -> None:
+    """Each of four fleets that one command rolls out takes about as many passes as a fleet alone."""
+
+    async def passes_for_each(number: int) -> float:
+        region = SimulatedRegion.fresh(START, seed=0)
+        services, reports = simulation_services(region.clock), []
+        for is_edited in (False, True):
+            reports.clear()
+            case = Case("rollout", {"update": {"steps": []}})
+            fleets = [fleet_of(case, 3, is_edited=is_edited, name=name) for name in "abcd"[:number]]
+            result = await converge(
+                fleets,
+                SimulatedProvider(region),
+                region.clock,
+                timeout_seconds=3600,
+                on_pass=reports.append,
+                services=services,
+            )
+            assert result.end is EndReason.CONVERGED
+        return len(reports) / number
+
+    assert asyncio.run(passes_for_each(4)) <= 1.25 * asyncio.run(passes_for_each(1))
