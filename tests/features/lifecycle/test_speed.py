@@ -267,7 +267,7 @@ def test_pause_does_not_count_as_a_round() -> None:
 
 
 @pytest.mark.slow
-def test_fleets_of_one_command_keep_their_own_times() -> None:
+def test_fleets_keep_their_own_times() -> None:
     """Each of four fleets that one command rolls out takes about as many passes as a fleet alone."""
 
     async def passes_for_each(number: int) -> float:
