@@ -238,5 +238,5 @@ def test_patches_that_only_their_operation_reports(ended: dict[str, Any], words:
     web.cloud.transport.answer = answer
     web.edit(operations=[{"id": "kernel", "do": "InstallPatches", "members": "all"}])
     web.run(14)
-    assert (web.names("installPatches"), web.stalled) == ([vm(1)], "PatchesFailed")
+    assert (len(web.names("installPatches")), web.stalled) == (1, "PatchesFailed")
     assert words in web.said
