@@ -43,6 +43,9 @@ def _times(fleet: Fleet, stored: Mapping[str, str]) -> Iterator[tuple[str, datet
     # Hooks have been told the stored deadline.
     has_hooks = fleet.drain is not None and bool(fleet.drain.hooks)
     for record in parse_records(tag_values.joined(stored, tags.LEAVING)):
+        if record.is_by_person:
+            # Its end is not written, so the next command would see work that this process calls done.
+            continue
         if record.drained_at and not (record.is_provisional or has_hooks):
             yield f"{record.key}@", record.drained_at
         if record.acted_at and record.is_requested:
