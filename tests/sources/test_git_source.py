@@ -139,7 +139,7 @@ def test_links_in_repository_are_followed(tmp_path: Path) -> None:
     (tmp_path / "specs" / "base").symlink_to("../base")
     (tmp_path / "specs" / "again.yaml").symlink_to("a.yaml")
     (tmp_path / "specs" / "circle").symlink_to(".")
-    (tmp_path / "specs" / "README").symlink_to("nowhere")
+    (tmp_path / "specs" / "README.md").symlink_to("nowhere")
     repository.commit()
     assert replicas(GitSource(str(tmp_path / "specs")).read()) == {"a": 1, "b": 2}
 

@@ -13,6 +13,7 @@ _SUPPORTED = frozenset({"ssh-ed25519", "ssh-rsa"})
 _TYPE_STARTS = ("ssh-", "ecdsa-sha2-", "sk-ssh-", "sk-ecdsa-")
 _KEY_START = re.compile(r"(?:ssh|ecdsa-sha2)-\S{1,40} AAAA")
 """Also matches within a word: `cat` joins two keys if the first file does not end with a line break."""
+_FOREIGN_SPACE = re.compile(r"[^\S \t\r\n]")
 _SOURCE = "use a line from a `.pub` file, such as `ssh-ed25519 AAAA… you@host`"
 _NEW_KEY = "create a key with `ssh-keygen -t ed25519`, and use the line from its `.pub` file"
 _EXAMPLES = frozenset({"AAAA", "AAAAC3NzaC1lZDI1NTE5AAAAIGV2ZW5rZWVsLWV4YW1wbGUta2V5LW5vdC1yZWFs"})
@@ -27,7 +28,7 @@ def check_ssh_key(text: str) -> str:
         )
     words = text.split()
     problem = _format_problem(words) or _data_problem(words[0], words[1])
-    if problem is None and not text.strip()[: len(words[0]) + len(words[1]) + 2].isascii():
+    if problem is None and _FOREIGN_SPACE.search(text.strip(), 0, len(words[0] + words[1]) + 2):
         problem = "the parts of the SSH key are not separated by spaces", _SOURCE
     if problem is not None:
         raise field_error(Code.SSH_KEY, *problem)

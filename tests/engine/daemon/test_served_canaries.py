@@ -73,7 +73,7 @@ def paths(template: str, fleets: list[str]) -> Iterator[str]:
     """The requests for one route: for each fleet, and with each query."""
     of_fleets = fleets if "{fleet}" in template else [""]
     for fleet in of_fleets:
-        path = template.format(fleet=fleet, name="style.css", instance=MEMBER)
+        path = template.format(fleet=fleet, name="style.css", instance=MEMBER, action="pause")
         yield path
         if path.endswith("/explain"):
             yield from (f"{path}?form=text", f"{path}?form=text&instance={MEMBER}")

@@ -43,7 +43,7 @@ async def _edit(setup: ServiceSetup, sku: str, replicas: int) -> None:
     await setup.until(lambda: setup.converged("web"))
     _write(setup.directory, sku, 3)
     setup.service.rescan()
-    await setup.host.sleep(15)
+    await setup.host.sleep(SETTLE_SECONDS - 1)
     _write(setup.directory, sku, replicas, "  limits: {maxDelete: 2}\n")
     setup.service.rescan()
 
