@@ -9,7 +9,7 @@ from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import serial_of
 from controller.core.model.set_up import format_set_up
 from controller.core.model.steps import Create, Install
-from controller.core.model.tags import SET_UP
+from controller.core.model.tags import ADOPTED, SET_UP
 from controller.core.rollout.versions import known_templates
 
 if TYPE_CHECKING:
@@ -40,7 +40,9 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     if not (needs_update or needs_first_value):
         return ""
     below = context.open_serials.serials.floor
-    pending = {serial_of(vm.name) or 0 for vm in created if vm.name not in done}
+    # A VM that has lost its tags gets no extensions, and needs them when it has the tags back.
+    untagged = (vm for vm in context.unclaimed if not (vm.set_up or ADOPTED in vm.instance.tags))
+    pending = {serial_of(vm.name) or 0 for vm in (*created, *untagged) if vm.name not in done}
     return format_set_up(below, {serial for serial in pending if serial < below})
 
 

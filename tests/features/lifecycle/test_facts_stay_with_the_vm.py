@@ -422,3 +422,16 @@ def test_rename_while_vms_lack_tags() -> None:
         web.region.world.store(record)
     web.converge()
     assert web.images == {NEW: 2}
+
+
+def test_extensions_follow_lost_tags() -> None:
+    """A new VM that lacks its tags while the others get their extensions gets its own when it has the tags back."""
+    web = RunningFleet(replicas=1)
+    web.edit(replicas=3)
+    web.until(lambda: vm(3) in web.vms)
+    before = web.vms[vm(2)].tags
+    web.region.world.store(replace(web.vms[vm(2)], tags={}))
+    web.run(10)
+    web.region.world.store(replace(web.region.vm(vm(2)), tags=before))
+    web.run(5)
+    assert web.kinds(vm(2)) == ["create", "install"]
