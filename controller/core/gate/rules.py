@@ -67,7 +67,12 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     if not (proposal.deletes and is_scale_in_unapproved(context)):
         return None
     pool = context.pools[name].name
-    if name in successors(context) or ledger.sizes[pool] <= ledger.wanted[pool]:
+    # The floor is that of the edit, so it does not keep a VM until its successor serves.
+    successor, serving = successors(context).get(name), ledger.counts.serving
+    is_replaced = successor is not None and (
+        serving[successor] is Answer.YES or context.health[name] is Answer.NO
+    )
+    if is_replaced or ledger.sizes[pool] <= ledger.wanted[pool]:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)

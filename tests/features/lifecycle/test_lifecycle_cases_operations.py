@@ -391,3 +391,16 @@ def test_two_voters_get_no_restart() -> None:
     assert (web.stalled, "add a third" in web.said) == ("Quorum", True)
     web.edit(image=NEW)
     web.until(lambda: web.images == {NEW: 2})
+
+
+@pytest.mark.parametrize("replicas", [0, 1])
+def test_typing_error_during_a_rollout(replicas: int) -> None:
+    """While an edit to far fewer VMs waits for approval, a rollout deletes no VM whose successor does not serve."""
+    web = RunningFleet(replicas=14, update={"maxSurge": 2, "steps": []})
+    web.edit(NEW)
+    web.until(lambda: len(web.vms) == 16)
+    web.edit(replicas=replicas)
+    for serial in (15, 16):
+        web.region.make_unhealthy(vm(serial))
+    web.run(4)
+    assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 14)
