@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of
+from controller.core.disruption import drain_hooks
 from controller.core.disruption.hung import failed_before_drain, hung_vms
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
@@ -188,22 +189,18 @@ def _by_hooks(
 
 def restoring(context: PlanningContext, member: Member) -> DrainState:
     """Return how far a VM is back in service. Its hooks come first, so that it gets no connections before it is ready."""
-    # The edit that ends the drain may have removed its hooks from the spec.
-    called = (
-        one.call.hook
-        for one in context.memory.hook_answers
-        if one.call.member == member.name
-        and one.result is not HookResult.UNDEFINED
-        and one.call.phase is not HookPhase.ADMIT
-    )
-    hooks = dict.fromkeys((*(context.fleet.drain.hooks if context.fleet.drain else ()), *called))
     calls = tuple(
-        _call(context, member, hook, HookPhase.CANCEL, f"{member.name}-cancel") for hook in hooks
+        _call(context, member, hook, HookPhase.CANCEL, f"{member.name}-cancel")
+        for hook in drain_hooks.to_cancel(context, member)
     )
     if calls and is_off(member.instance, context.now):
         return DrainState(Blocked(Prevented.SWITCHED_OFF, "its drain is undone when it runs again"))
     for call in calls:
         answer = hook_answers.last_answer(context.memory, call)
+        is_undefined = answer is not None and answer.result is HookResult.UNDEFINED
+        # A hook that neither the spec nor the config file has any more cannot be waited for.
+        if is_undefined and call.hook not in drain_hooks.of_spec(context):
+            continue
         if answer is None or answer.result is not HookResult.DONE:
             is_stuck = answer is not None and answer.result is not HookResult.PENDING
             words = hook_answers.describe(call, answer)

@@ -7,7 +7,7 @@ first pass, so that single passes, as from cron, can measure a grace period, and
 since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` count the VMs whose replacement for an eviction notice
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
 ``%41:hu2w1`` is like ``?``, for an unhealthy VM that also shows a failed operation or extension.
-The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM.
+The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM. Those with ``@`` are ``drain_hooks``.
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ _UNKNOWN = re.compile(rf"~(\d{{1,8}}):({tag_values.TIME})")
 _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
 _CLOSED = re.compile(r"=(\d{1,8})")
 _SENDER = re.compile(r">([0-9a-f]{6})")
+_HOOK = re.compile(r"@([A-Za-z0-9_-]{1,63}(?::[\w.,-]+)?)")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -60,6 +61,7 @@ class Pace:
         streaks: How the latest replacements have ended.
         unhealthy: Takes the place of ``not_serving`` for VMs that are also degraded: that time must not shorten a grace period.
         sender: The process that has last recorded a request for a VM, while any such record exists.
+        drain_hooks: The hooks that have drained VMs which are not back in service.
     """
 
     periods: _Periods = ()
@@ -72,6 +74,7 @@ class Pace:
     streaks: tuple[Streak, ...] = ()
     unhealthy: tuple[tuple[int, datetime], ...] = ()
     sender: str = ""
+    drain_hooks: tuple[str, ...] = ()
 
     @property
     def count(self) -> int:
@@ -94,9 +97,9 @@ class Pace:
         closed = (f"={serial}" for serial in self.served_closed)
         streaks = (streak.text for streak in self.streaks)
         sender = [f">{self.sender}"] if self.sender else []
-        return " ".join(
-            (*entries, *refusal, *down, *noticed, *zones, *unknown, *closed, *streaks, *sender)
-        )
+        hooks = (f"@{entry}" for entry in self.drain_hooks)
+        times = (*entries, *refusal, *down, *noticed, *zones, *unknown)
+        return " ".join((*times, *closed, *streaks, *sender, *hooks))
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
@@ -117,8 +120,8 @@ class Pace:
 
 
 def is_dispensable(value: str) -> bool:
-    """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks and the sender."""
-    return all(entry.startswith(("~", "=", "#", ">")) for entry in value.split())
+    """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and hooks."""
+    return all(entry.startswith(("~", "=", "#", ">", "@")) for entry in value.split())
 
 
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
@@ -153,9 +156,9 @@ def read_pace(observed: Observed) -> Pace:
     closed = tuple(int(entry[1]) for entry in filter(None, map(_CLOSED.fullmatch, entries)))
     streaks = parse_streaks(entries, now)
     sender = next((entry[1] for entry in filter(None, map(_SENDER.fullmatch, entries))), "")
-    return Pace(
-        periods, refused_at, down, noticed, recovered, unknown, closed, streaks, unhealthy, sender
-    )
+    hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
+    times = (periods, refused_at, down, noticed, recovered, unknown)
+    return Pace(*times, closed, streaks, unhealthy, sender, hooks)
 
 
 def sender_of(fleet: Fleet) -> str:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import causes, hung, progress, rebalance
+from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
 from controller.core.disruption.candidate import present_records
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
@@ -46,6 +46,7 @@ def new_tag_value(
         served_closed=hung.served_closed(context, before.served_closed),
         streaks=progress.streaks_after(context, causes.all_candidates(context), marked),
         sender=_sender(context, records, before.sender),
+        drain_hooks=tuple(drain_hooks.entries_after(context, records)),
     )
     scheduled = sum(candidate.is_scheduled for candidate in marked)
     if scheduled and context.fleet.update.per_hour is not None:

@@ -73,6 +73,12 @@ def is_listed(observed: Observed, member: Member) -> bool:
     )
 
 
+def drained_warm_serials(observed: Observed) -> set[str]:
+    """Return the serial numbers of the warm VMs whose drain is undone when they join the fleet."""
+    entries = _by_serial(read_list(observed, WARM), WARM_ENTRY)
+    return {key for key, entry in entries.items() if entry["drained"]}
+
+
 def outdated_tags(
     observed: Observed, written: Mapping[str, str] | None = None
 ) -> Iterator[tuple[Member, str | None]]:

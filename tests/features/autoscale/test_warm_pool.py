@@ -13,6 +13,7 @@ import pytest
 from controller.core import guard
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tag_values, tags
+from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.observed import Observed, Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Operate, Victim
@@ -356,3 +357,21 @@ def test_full_pool_fits_its_tags(own_tags: int) -> None:
     assert record.parse_entries(text) == entries
     assert len(tag_values.split(text)) <= (1 if own_tags else 4)
     assert number >= (20 if own_tags else 100)
+
+
+def test_removed_hook_opens_a_warm_vm() -> None:
+    """A warm VM that a hook has closed is opened by it at its start, although the spec has lost the hook and the process is new."""
+    web = ScalingFleet(3, autoscale=rules(most=3))
+    web.hooks.scripts["consul"] = HookResult.DONE
+    web.edit(drain={"hooks": ["consul"], "timeoutMinutes": 5})
+    web.needs = 2
+    web.reach(2)
+    (name,) = web.deallocated
+    web.edit(drain=None)
+    web.new_process()
+    web.run(2)
+    web.needs = 3
+    web.reach(3)
+    last = web.hooks.called[-1].call
+    assert (last.member, last.phase) == (name, HookPhase.CANCEL)
+    assert "consul" not in web.tags.get(tags.DISRUPTIONS, "")

@@ -90,14 +90,33 @@ def test_late_pass_shortens_no_drain(hooks: list[str]) -> None:
     assert deleted.minute - drained.minute >= 9
 
 
-def test_removed_hook_is_cancelled() -> None:
-    """If the edit that added a hook and began a drain is undone, the hook is called to cancel the drain."""
+@pytest.mark.parametrize("is_defined", [True, False])
+def test_removed_hook_is_cancelled(*, is_defined: bool) -> None:
+    """If the edit that added a hook and began a drain is undone, a new process calls the hook to cancel it, if it is still defined."""
     web = RunningFleet({"consul": never_drained})
     web.edit(replicas=2, drain=HOOK)
     web.until(lambda: web.hooks.called)
     web.edit(replicas=3, drain=None)
+    web.new_process()
+    if not is_defined:
+        web.hooks.scripts.clear()
     web.converge()
-    assert web.hooks.called[-1].call.phase is HookPhase.CANCEL
+    assert (web.hooks.called[-1].call.phase, len(web.serving)) == (HookPhase.CANCEL, 3)
+
+
+def test_removed_hook_misses_later_drains() -> None:
+    """A hook that the spec has lost is not called for a VM that was drained afterwards, while one that it drained stays so."""
+    web = RunningFleet({"consul": HookResult.DONE}, drain=HOOK)
+    web.missing = 2
+    record_drain_of_first_vm(web)
+    web.run(3)
+    web.edit(
+        drain={"timeoutMinutes": 1},
+        update=quick(maxUnavailable=2),
+        operations=[{**RESTART, "members": [vm(2)]}],
+    )
+    web.until(lambda: "restore" in web.kinds(vm(2)))
+    assert {called.call.member for called in web.hooks.called} == {vm(1)}
 
 
 def test_single_voter_is_replaced_with_drain() -> None:

@@ -1,0 +1,58 @@
+"""The hooks that have drained VMs, as recorded in ``evenkeel-disruptions``: ``@consul`` or ``@consul:41,57``.
+
+A drain is undone by the hooks that made it, also if the spec no longer has them: a warm VM stays drained for weeks. An entry
+applies to all drained VMs while the spec has its hook. Afterwards it lists those that are left, so that it ends with their drains.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.disruption_records import key_of, read_records
+from controller.core.disruption.pace import read_pace
+from controller.core.model import roles
+from controller.core.model.tags import VALUE_LIMIT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.model.observed import Member
+
+
+def of_spec(context: PlanningContext) -> tuple[str, ...]:
+    """Return the hooks with which a drain begins now."""
+    return context.fleet.drain.hooks if context.fleet.drain else ()
+
+
+def to_cancel(context: PlanningContext, member: Member) -> Iterable[str]:
+    """Return the hooks that undo the drain of a VM."""
+    stored = _stored(context).items()
+    recorded = (hook for hook, keys in stored if not keys or key_of(member) in keys)
+    return dict.fromkeys((*of_spec(context), *recorded))
+
+
+def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord]) -> Iterator[str]:
+    """Yield the entries, without ``@``, after a plan that leaves these records."""
+    current, stored = of_spec(context), _stored(context)
+    drained = _drained(context, records) if current or stored else set()
+    if not drained:
+        return
+    yield from current
+    for hook in sorted(stored.keys() - current):
+        before = stored[hook] or _drained(context, read_records(context.observed))
+        if left := sorted(before & drained):
+            entry = f"{hook}:{','.join(left)}"
+            yield entry if len(entry) < VALUE_LIMIT else hook
+
+
+def _stored(context: PlanningContext) -> dict[str, set[str]]:
+    """Return the keys of the VMs of each hook; none stands for all."""
+    entries = (entry.partition(":") for entry in read_pace(context.observed).drain_hooks)
+    return {hook: set(keys.split(",")) - {""} for hook, _, keys in entries}
+
+
+def _drained(context: PlanningContext, records: Iterable[DisruptionRecord]) -> set[str]:
+    keys = {record.key for record in records if record.has_no_traffic}
+    return keys | roles.drained_warm_serials(context.observed)
