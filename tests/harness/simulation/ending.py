@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from tests.harness.simulation.event_loop import pass_time
@@ -232,7 +233,11 @@ class Ending:
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
         is_quarantined = any("@" in role for role in now.roles.values())
-        tried = [name for name, record in now.disruption_records.items() if record.acted_at]
+        tried = [
+            name
+            for name, record in now.disruption_records.items()
+            if record.acted_at and record.reason is Reason.MAINTENANCE
+        ]
         shown = self._world.region.observe(ref, tried).instances if tried else ()
         is_offered = any(vm.maintenance_until for vm in shown)
         return is_quarantined or is_offered or bool(waits and fleet and fleet.rebalance)

@@ -96,7 +96,7 @@ class People:
             obstacle = obstacles[ref.name]
             world.events.undo_commands(ref)
             self._repair_vms(ref)
-            if again:
+            if again and obstacle:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):

@@ -21,8 +21,8 @@ _OWN_SPEC_REASONS = frozenset(
     }
 )
 """Reasons of freezes that are caused by the fleet's own spec."""
-_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied", "DrainEnded"})
-_CREATIONS = _GROWTH | {"Evicted", "FailedCreate"}
+_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied"})
+_GROWTH_BY_VERB = {"create": {"Evicted", "FailedCreate"}, "traffic": {"DrainEnded"}}
 
 
 def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> None:
@@ -33,7 +33,7 @@ def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> No
     intent = change.intent
     if intent is None or intent.fleet is None:
         return
-    growth = _CREATIONS if change.verb == "create" else _GROWTH
+    growth = _GROWTH.union(_GROWTH_BY_VERB.get(change.verb, ()))
     if intent.fleet.pools[0].autoscale and (
         change.verb == "putGroup" or set(intent.reasons.values()) <= growth
     ):

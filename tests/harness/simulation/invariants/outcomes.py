@@ -29,6 +29,7 @@ from tests.harness.simulation.moments import (
 )
 from tests.harness.simulation.old_set import old_ref
 from tests.harness.simulation.options import Event, Fault
+from tests.harness.simulation.spec_text import SCARCE_FAMILY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -264,7 +265,12 @@ def _is_capped(it: Situation) -> bool:
 
 
 def _slot_lacks_successor(it: Situation) -> bool:
-    return bool(it.fleet.identity and it.outdated) and _has_no_quota(it)
+    quotas = it.world.lasting.quotas
+    return it.fleet.identity is not None and any(
+        "cores" in quotas or (SCARCE_FAMILY in quotas and version_in(pool).has_scarce_size)
+        for pool in it.fleet.pools
+        if it.outdated & it.members_of(pool).keys()
+    )
 
 
 def _has_strangers(it: Situation) -> bool:
