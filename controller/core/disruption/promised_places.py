@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
+from controller.core.disruption.budget import budget_of
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags
@@ -61,6 +62,28 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         (obstacle, pool, origin),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+    """Return that only the successor of another VM makes this one spare, and would weaken a promise in its place.
+
+    Its own successor may find no capacity, and then the other VM stays.
+    """
+    successors, pool = _successors(context), context.pools[member.name]
+    if not successors or member.name in successors or not is_bound(context, member, reason):
+        return None
+    if budget_of(context.fleet, pool).missing or _total(_standing(context), pool) > pool.count:
+        return None
+    others = (vm for vm in context.by_phase.active if vm.name in successors)
+    origin = context.topology.domain_of(member)
+    broken = [
+        _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
+        for domain in context.domains(context.members_of(pool, others))
+    ]
+    if not (broken and all(broken)):
+        return None
+    words = f"it is kept until it has a successor: another VM in its place would weaken {broken[0]}"
+    return Blocked(Prevented.AVAILABILITY, words)
 
 
 def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | None:

@@ -57,6 +57,7 @@ class Ledger:
         on_trial: The pools whose new template is not proven yet.
         try_successor: Returns why the successor of a VM could not be created after some others have left.
         try_place: Returns which promise the place of its successor would weaken.
+        try_borrowing: Returns which promise the successor of another VM would weaken in its place.
         try_round: Returns what it waits for to leave together with others.
     """
 
@@ -76,6 +77,7 @@ class Ledger:
     on_trial: Mapping[str, TemplateOnTrial] = field(default_factory=dict)
     try_successor: Callable[[str, Collection[str]], Blocked | None] = lambda _name, _leaving: None
     try_place: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
+    try_borrowing: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
     try_round: Callable[[Member], Blocked | None] = lambda _member: None
 
     @property

@@ -140,6 +140,13 @@ def _successor_in_place(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return ledger.try_place(proposal.member, proposal.reason) if proposal.deletes else None
 
 
+def _own_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A VM that works goes in exchange for the successor of another one only if that weakens no promise either."""
+    if not proposal.deletes or proposal.early:
+        return None
+    return ledger.try_borrowing(proposal.member, proposal.reason)
+
+
 def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
     if found is None or proposal.deletes:
         return found
@@ -263,6 +270,7 @@ RULES = (
     Rule(_has_successor, Kind.DISRUPTION),
     Rule(_successor_fits, WORK),
     Rule(_successor_in_place, WORK),
+    Rule(_own_successor, Kind.DISRUPTION),
     Rule(_last_proven, Kind.DISRUPTION),
     # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
     Rule(_one_voter, Kind.DISRUPTION),

@@ -253,3 +253,15 @@ def test_helper_does_not_empty_a_full_zone() -> None:
     web.ask(vm(3))
     web.run(20)
     assert vm(3) in web.vms
+
+
+def test_successor_of_another_vm_frees_no_place() -> None:
+    """A VM whose own successor has found no capacity is not deleted in exchange for the successor of one in another zone."""
+    web = RunningFleet(
+        sizes=["Standard_D2s_v5", "Standard_D2as_v5"],
+        update={"maxSurge": "100%", "steps": [{"members": "50%", "bakeMinutes": 2}]},
+    )
+    web.scenario(capacity=(CapacityLimit(0, zone="1"),))
+    web.edit(NEW)
+    web.run(8)
+    assert (web.images[NEW] > 0, vm(2) in web.serving) == (True, True)
