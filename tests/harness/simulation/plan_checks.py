@@ -298,7 +298,8 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     # VMs that are drained, or have an unanswered deletion, are deleted first, whatever the spread.
     if any(record.has_no_traffic for record in read_records(observed)):
         return
-    if any(one.why == UNANSWERED for step in plan.deletes for one in step.victims):
+    is_unanswered = any(one.why == UNANSWERED for step in plan.deletes for one in step.victims)
+    if is_unanswered or _floor_decides(owned, plan):
         return
     zones = _open_zones(observed, plan)
     counts = Counter(dict.fromkeys(zones, 0))
@@ -314,6 +315,13 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     skew = max(found.values()) - min(found.values())
     if skew > max(best.values()) - min(best.values()):
         yield f"{dict(found)} after the plan, but {best} is possible"
+
+
+def _floor_decides(owned: list[Member], plan: Plan) -> bool:
+    """Whether VMs that do not serve yet have to go, because too few would serve without others."""
+    available = sum(member.name not in plan.not_available for member in owned)
+    takes_unavailable = not plan.not_available.keys().isdisjoint(plan.victims)
+    return takes_unavailable and available - len(plan.victims) < plan.desired
 
 
 def _open_zones(observed: Observed, plan: Plan) -> list[str]:
