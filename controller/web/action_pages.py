@@ -67,7 +67,7 @@ class ActionPages:
         try:
             if "ticket" in form:
                 return self._outcome(visit, form, await self.desk.confirm(visit, form["ticket"]))
-            asked = _parameters(visit.action, form)
+            asked = form_parameters(visit.action, form)
             return self._outcome(visit, form, await self.desk.propose(visit, asked))
         except NotAllowedError as error:
             return self._form(visit, form, str(error), 403)
@@ -161,7 +161,7 @@ def _fields(action: ActionName) -> list[Parameter]:
     return [one for one in ACTIONS[action].inputs if one.key not in hidden]
 
 
-def _parameters(action: ActionName, form: Mapping[str, str]) -> dict[str, object]:
+def form_parameters(action: ActionName, form: Mapping[str, str]) -> dict[str, object]:
     """Return the fields of a form as the JSON API gets them."""
     given = ((one, form.get(one.key, "").strip()) for one in _fields(action))
     found = {one.key: _value(one.kind, text) for one, text in given if text}

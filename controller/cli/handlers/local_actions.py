@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from controller.engine.setup.compose import Composition
     from controller.spec.used_groups import AllowedGroup
     from controller.spec.values import Fleet
+    from providers.base import Document
 
 _ALWAYS_RECORDED = frozenset(
     {ActionName.SCALE, ActionName.HOLD, ActionName.RELEASE, ActionName.PAUSE, ActionName.RESUME}
@@ -65,14 +66,22 @@ def act_in_azure(options: CommandOptions, asked: Sequence[tuple[Fleet, ActionReq
     if planned and asked[0][1].action is ActionName.REPLACE:
         print_result(planned.result, printer, command="")
         return exit_code(planned.result.reports, broken=False, detailed=False)
-    if printer.output == "text":
-        printer.data("\n".join(map(printer.out.wrap, (change.headline, *change.notes))))
-        if planned:
-            printer.data(f"\n{plans_text(planned, printer)}")
-    else:
-        plan = {"plan": plans_of(planned)} if planned else {}
-        printer.document({**change.document, **plan, "notes": list(change.notes)})
+    is_text = printer.output == "text"
+    plan = {"plan": plans_of(planned)} if planned and not is_text else {}
+    print_outcome(printer, change.headline, change.notes, {**change.document, **plan})
+    if planned and is_text:
+        printer.data(f"\n{plans_text(planned, printer)}")
     return Exit.DONE
+
+
+def print_outcome(
+    printer: Printer, headline: str, notes: Sequence[str], document: Document
+) -> None:
+    """Print what a command has done, as text or as a document."""
+    if printer.output == "text":
+        printer.data("\n".join(map(printer.out.wrap, (headline, *notes))))
+    else:
+        printer.document({**document, "notes": list(notes)})
 
 
 def write_or_plan(

@@ -107,7 +107,7 @@ def _refilled(context: PlanningContext, found: Allowance) -> Counter[PoolVm]:
     return filled
 
 
-def _allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
+def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
     found = allowance(context, _counted(context, draft))
     for step in draft.steps:
@@ -139,7 +139,7 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     """Return the value of ``evenkeel-cost`` after a plan."""
     if not _fleet(context).terms.facts.limits:
         return ""
-    return format_record(_allowance_after(context, draft).allowed)
+    return format_record(allowance_after(context, draft).allowed)
 
 
 @once_per_context

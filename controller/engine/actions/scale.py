@@ -15,8 +15,8 @@ from controller.formats.views.pool_scaling import override_entry
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from datetime import datetime
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.spec.values import Fleet, Pool
 
 
@@ -24,21 +24,22 @@ def decide(request: ActionRequest, situation: Situation) -> Change:
     """Return the new value of ``evenkeel-replicas``. Raises ``ActionError`` if the override is not possible, or not confirmed."""
     context, dry_run = situation.context, situation.is_dry_run
     pool = chosen_pool(context.fleet, request.pool)
-    override, previous = _override(request, context.now), overrides.override_of(context, pool)
-    warnings = _checked(request, situation, pool, override) if override else []
-    if override and previous:
-        warnings.append(f"This replaces the override of {previous.owner}: {_words(previous)}.")
-    of_pool = f" of pool {pool.name}" if pool.name else ""
+    override = override_for(request, context)[1] if request.has_end else None
+    previous = overrides.override_of(context, pool)
+    consent = override and overrides.needed_consent(context, pool, override)
+    if consent and not (request.is_confirmed or dry_run):
+        raise ActionError(
+            f"{subject_of(situation.spec, pool)} was not scaled: {consent}",
+            hint="to delete them, add --yes",
+        )
     result = "set" if override else "cancelled" if previous else "unchanged"
     result = outcome_word(result, dry_run=dry_run)
     outcome = f"override {result}" if override or previous else "there is no override"
     return Change(
-        what=f"sets an override{of_pool}: {_words(override)}"
-        if override
-        else f"ends the override{of_pool}",
+        what=sentence(pool, override),
         headline=f"scale {subject_of(context.fleet, pool)}: {outcome}",
         tags=overrides.with_override(context, pool, override) if override or previous else {},
-        warnings=tuple(warnings),
+        warnings=tuple(warnings(context, pool, override)) if override else (),
         notes=tuple(_notes(request, situation, pool, override, previous)),
         document={
             "action": "scale",
@@ -69,34 +70,45 @@ def subject_of(fleet: Fleet, pool: Pool) -> str:
     return f"{fleet.title} (pool {pool.name})" if pool.name else fleet.title
 
 
-def _override(request: ActionRequest, now: datetime) -> Override | None:
+def override_for(request: ActionRequest, context: PlanningContext) -> tuple[Pool, Override]:
+    """Return the pool that a request names, and the override for it. Raises ``ActionError``."""
+    pool, now = chosen_pool(context.fleet, request.pool), context.now
     end = request.end(now)
     if end is None:
-        return None
+        raise BadRequestError("an override needs an end time")
     if not now < end <= now + LONGEST:
         raise BadRequestError(
             f"the end must be in the next {LONGEST.days} days: it is now {moment(now)}"
         )
-    return Override(
+    override = Override(
         replicas=request.replicas or request.minimum or 0,
         until=next_minute(end),
         owner=request.person.name,
         reason=request.reason.strip(),
         is_minimum=request.minimum is not None,
     )
-
-
-def _checked(
-    request: ActionRequest, situation: Situation, pool: Pool, override: Override
-) -> list[str]:
-    """Return the warning about a large deletion. Raises ``ActionError``."""
-    context, subject = situation.context, subject_of(situation.spec, pool)
     if why := overrides.refusal(context, pool, override):
+        subject = subject_of(context.fleet, pool)
         raise ActionError(f"{subject} cannot be scaled to {override.replicas}: {why}")
-    consent = overrides.needed_consent(context, pool, override)
-    if consent and not (request.is_confirmed or situation.is_dry_run):
-        raise ActionError(f"{subject} was not scaled: {consent}", hint="to delete them, add --yes")
-    return [f"{consent}. No further approval is asked for."] if consent else []
+    return pool, override
+
+
+def sentence(pool: Pool, override: Override | None) -> str:
+    """Return what the audit trail says about an override, or about its end."""
+    of_pool = f" of pool {pool.name}" if pool.name else ""
+    return (
+        f"sets an override{of_pool}: {_words(override)}"
+        if override
+        else f"ends the override{of_pool}"
+    )
+
+
+def warnings(context: PlanningContext, pool: Pool, override: Override) -> Iterator[str]:
+    """Yield what a person should know before confirming an override."""
+    if consent := overrides.needed_consent(context, pool, override):
+        yield f"{consent}. No further approval is asked for."
+    if previous := overrides.override_of(context, pool):
+        yield f"This replaces the override of {previous.owner}: {_words(previous)}."
 
 
 def _notes(
