@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-latest
     services:
       azure:
-        image: registry.example.com/evenkeel-emulator:0.2.0
+        image: registry.example.com/evenkeel-emulator:0.3.0
         ports: ["127.0.0.1:8443:8443"]
     env:
       AZURE_EMULATOR_URL: https://localhost:8443

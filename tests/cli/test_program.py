@@ -83,7 +83,7 @@ def test_help_of_command(shell: Shell, command: str) -> None:
 
 def test_version_is_shown(shell: Shell) -> None:
     """``--version`` prints the version of the package."""
-    assert shell.run("--version").out == "evenkeel 0.2.0\n"
+    assert shell.run("--version").out == "evenkeel 0.3.0\n"
 
 
 @pytest.mark.parametrize(

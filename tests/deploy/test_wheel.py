@@ -65,7 +65,7 @@ def test_wheel_runs(site: Path, tmp_path: Path) -> None:
     }
     assert names == {"controller", "providers", "_evenkeel_launcher.py", "_evenkeel_pytest.py"}
     as_module = python("-m", "controller", "--version", folder=tmp_path, paths=(site,))
-    assert command(site, tmp_path).stdout == as_module.stdout == "evenkeel 0.2.0\n"
+    assert command(site, tmp_path).stdout == as_module.stdout == "evenkeel 0.3.0\n"
 
 
 @pytest.mark.parametrize(

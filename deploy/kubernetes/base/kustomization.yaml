@@ -14,7 +14,7 @@ resources:
 images:
   - name: evenkeel
     newName: REPLACE-REGISTRY.azurecr.io/evenkeel
-    newTag: 0.2.0
+    newTag: 0.3.0
 configMapGenerator:
   - name: evenkeel-settings
     envs: [settings.env]
