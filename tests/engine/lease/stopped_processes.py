@@ -196,9 +196,12 @@ class LeaseSetup:
         return "\n".join(lines)
 
     def settled(self, replicas: int, among: list[Worker]) -> bool:
-        """Whether the last pass of one of these processes found the fleet converged."""
+        """Whether the last pass of one of these processes found the fleet converged, after the last creation."""
         last = [worker.lines("pass")[-1:] for worker in among]
-        done = any(line["converged"] for lines in last for line in lines)
+        created_at = max((one.at for one in self.cloud.requests if one.status == 201), default=0)
+        done = any(
+            line["converged"] and line["at"] > created_at for lines in last for line in lines
+        )
         return done and len(self.cloud.members) == replicas
 
     def close(self) -> None:

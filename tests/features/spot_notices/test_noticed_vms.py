@@ -59,7 +59,7 @@ def test_preempt() -> None:
     for _ in range(5):
         web.skip(sum(waits[-1:]) / 60)
         waits.append(web.one_pass().next_pass_seconds)
-    assert waits == [2, 2, 2, 2, 30]
+    assert waits == [1, 1, 1, 1, 30]
     assert web.story == [("create", vm(4)), ("drain", vm(2))]
     assert {one.call.member for one in web.hooks.called} == {vm(2)}
     web.evict(vm(2))
