@@ -51,6 +51,8 @@ def test_mark_is_checked_before_deletion(fleet: Fleet, seen: Observed, *, ends: 
     made = planned(DELETED, observed_fleet(since=DUE))
     verdict = deletion_check.confirm_victims(fleet, made, seen, made.victims, NOW)
     assert verdict.confirmed == (made.victims if ends else ())
+    if fleet.suspended:
+        words = "the fleet is suspended by its spec: it is observed but not changed"
     assert verdict.kept == ({} if ends else dict.fromkeys(made.victims, words))
 
 
