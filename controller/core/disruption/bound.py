@@ -94,6 +94,7 @@ def through_steps(
         taken = _take(left, sum(left) - max(0, count - allowed))
         # With a surge, the last old VMs leave while the new ones bake.
         leaving = each.out if each.has_surge and any(taken) else 0
+        # Only if their round has used all places must the next step wait for them.
         is_full = sum(taken) % each.places == 0
         yield each.span(taken) - leaving, max(minutes * 60, leaving * is_full)
         if allowed >= count:

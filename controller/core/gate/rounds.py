@@ -34,20 +34,21 @@ def obstacle(context: PlanningContext, member: Member) -> Blocked | None:
 
 @once_per_context
 def _awaited(context: PlanningContext) -> Blocked | None:
+    """Return why the next batch should wait: for the marks of the next round, or for new VMs that are about to serve."""
     selection, waits = marking.select(context), {one.kind: one for one in context.memory.waits}
     deletion = waits.get(Awaiting.DELETION)
     has_batch_ended = deletion and deletion.since and not context.by_phase.deleting
     if has_batch_ended and selection.new:
         return Blocked(Prevented.BUDGET, "the next VMs are marked first")
-    # Other work can create VMs without end.
+    # Other work can create VMs without end, so the wait for new ones has a limit.
     held = context.now - (context.memory.round_held_since or context.now)
     if held.total_seconds() >= 2 * _NEARLY_SECONDS:
         return None
-    usual = sum(one.usual or 0 for one in waits.values() if one.kind is not Awaiting.DELETION)
-    for member in context.by_phase.active if usual and len(selection.active) > 1 else ():
+    usual_start = sum(one.usual or 0 for one in waits.values() if one.kind is not Awaiting.DELETION)
+    for member in context.by_phase.active if usual_start and len(selection.active) > 1 else ():
         created = member.instance.created_at
         if created and context.availability[member.name].is_starting:
             age = (context.now - created).total_seconds()
-            if abs(age - usual) <= _NEARLY_SECONDS:
+            if abs(age - usual_start) <= _NEARLY_SECONDS:
                 return ABOUT_TO_SERVE
     return None
