@@ -376,6 +376,8 @@ class DisruptionChecker(InvariantChecker):
 
     def _applied(self, process: Process, change: Change, before: list[InstanceRecord]) -> None:
         super()._applied(process, change, before)
+        if change.verb == "create" and all(vm.name != change.names[0] for vm in before):
+            self._forget_earlier_vm(change.names[0])
         if change.ref.name in self.wiped and tags.SERIALS not in self.tags_of(change.ref):
             self.deleted_by.clear()
         for name, action in _disrupted_by(change).items():
@@ -390,6 +392,17 @@ class DisruptionChecker(InvariantChecker):
             self.world.record.hit("traffic restored")
         if isinstance(change.request, ScaleSetRequest):
             self._note_rollouts(change.ref)
+
+    def _forget_earlier_vm(self, name: str) -> None:
+        """Names are used again after a scale set or its tags were lost. A new VM has nothing of the one that had its name."""
+        self.world.hooks.forget(name)
+        for names in (self.world.workload.busy, self.disrupted, self.deletions_requested):
+            names.discard(name)
+        for times in (self.stopped, self.began_to_work, self.drains_begun):
+            times.pop(name, None)
+        for action in Action:
+            self.asked.discard((name, action))
+            del self._operations[name, action]
 
     def _note_rollouts(self, ref: ScaleSetRef) -> None:
         for key, progress in self.progress_of(ref).items():

@@ -33,6 +33,11 @@ class SimulatedHooks:
         """Whether a hook has closed a VM for new jobs."""
         return name in self._closed
 
+    def forget(self, name: str) -> None:
+        """Undo what hooks have done to the VM of this name."""
+        self.drained.pop(name, None)
+        self._closed.discard(name)
+
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
         world, process = self._world, PROCESS.get()
@@ -61,8 +66,7 @@ class SimulatedHooks:
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
-            self.drained.pop(call.member, None)
-            self._closed.discard(call.member)
+            self.forget(call.member)
         world.record.hit(f"hook {call.phase} {result}")
         world.record.line(world.now, "hook", call.phase, call.member, result)
         return result
