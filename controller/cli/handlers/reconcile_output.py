@@ -11,7 +11,6 @@ from controller.cli.output.plan_markdown import plan_markdown
 from controller.cli.output.plan_text import approval_lines, fleet_head, plan_text
 from controller.cli.output.zone_picture import current_rows, draw
 from controller.core.model.conditions import WARNING_TYPES, ConditionStatus
-from controller.core.model.phrases import some
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Create, Delete
 from controller.core.status.spec_match import APPROVAL_NEEDED
@@ -201,7 +200,7 @@ def end_text(result: Result, ended: Convergence, screen: Screen, *, command: str
     ]
     end = _ENDS[ended.end]
     if ended.end is EndReason.BLOCKED:
-        end = f"Stopped: {_needing_action(result.reports)}"
+        end = f"Stopped: {_why_stopped(result.reports)}"
     elif result.errors and ended.end is EndReason.CONVERGED:
         names = ", ".join(result.errors)
         end = f"Converged, except for {names}" if result.reports else "No fleet was reconciled"
@@ -210,43 +209,49 @@ def end_text(result: Result, ended: Convergence, screen: Screen, *, command: str
     return "\n\n".join("\n".join(block) for block in [*blocks, [screen.wrap(sentence)]]) + "\n"
 
 
-def _needing_action(reports: Sequence[PassReport]) -> str:
-    """``web does not match its spec and needs your action``."""
-    names = [report.fleet for report in reports if not report.converged]
-    stuck = [
-        report.fleet
-        for report in reports
-        if report.plan and any(one.stuck for one in report.plan.rollouts)
-    ]
-    if stuck and stuck == names:
-        words = (
-            "rollout of {} is stuck and needs"
-            if len(stuck) == 1
-            else "rollouts of {} are stuck and need"
-        )
-        return f"the {words.format(', '.join(stuck))} your action"
-    if names == [report.fleet for report in reports if waits_for_other_fleets(report)]:
-        return f"{some(names)} {'waits' if len(names) == 1 else 'wait'} for other fleets"
-    windows = [_next_window(report) for report in reports if not report.converged]
-    if windows and all(windows):
-        verb, first = "waits" if len(names) == 1 else "wait", min(filter(None, windows))
-        return f"{', '.join(names)} {verb} for a window that opens at {moment(first)}, after the timeout"
-    if len(names) == 1:
-        return f"{names[0]} does not match its spec and needs your action"
-    return f"{', '.join(names)} do not match their specs and need your action"
-
-
-def _next_window(report: PassReport) -> datetime | None:
-    """Return when the window opens for which a fleet waits; None if it waits for none, or for a person."""
-    if report.plan is None or report.plan.obstacles or report.awaits_approval:
-        return None
-    outstanding = [one for one in report.plan.disruptions if one.is_outstanding]
-    if any(one.needs_person for one in outstanding):
-        return None
-    waits = (one.waits for one in outstanding if one.waits)
-    return min(
-        (one.until for one in waits if one.reason is Prevented.WINDOW and one.until), default=None
+def _why_stopped(reports: Sequence[PassReport]) -> str:
+    """Say what each fleet that has not converged waits for: ``web does not match its spec and needs your action``."""
+    by_words: dict[tuple[str, str], list[str]] = {}
+    for report in reports:
+        if not report.converged:
+            by_words.setdefault(_awaited(report), []).append(report.fleet)
+    return "; ".join(
+        (for_one if len(names) == 1 else for_several).format(", ".join(names))
+        for (for_one, for_several), names in by_words.items()
     )
+
+
+def _awaited(report: PassReport) -> tuple[str, str]:
+    """Return the words for one fleet that waits like this one, and for several."""
+    if report.plan and any(rollout.stuck for rollout in report.plan.rollouts):
+        return (
+            "the rollout of {} is stuck and needs your action",
+            "the rollouts of {} are stuck and need your action",
+        )
+    if waits_for_other_fleets(report):
+        return "{} waits for other fleets", "{} wait for other fleets"
+    if timed := _timed_waits(report):
+        end = min(timed)
+        what = "for a window that opens at" if timed[end] is Prevented.WINDOW else "until"
+        words = f"{what} {moment(end)}, after the timeout"
+        return f"{{}} waits {words}", f"{{}} wait {words}"
+    return (
+        "{} does not match its spec and needs your action",
+        "{} do not match their specs and need your action",
+    )
+
+
+def _timed_waits(report: PassReport) -> dict[datetime, Prevented]:
+    """Return when the waits of a fleet end, with their reasons; nothing if it needs a person."""
+    plan, status = report.plan, report.status
+    if plan is None or status is None or status.summary == "Stalled" or report.needs_person:
+        return {}
+    outstanding = [work for work in plan.disruptions if work.is_outstanding]
+    has_no_end = any(blocked.until is None for blocked in plan.obstacles)
+    if has_no_end or any(work.needs_person for work in outstanding):
+        return {}
+    waits = (*plan.obstacles, *(work.waits for work in outstanding if work.waits))
+    return {wait.until: wait.reason for wait in waits if wait.until}
 
 
 def _final_state(fleet_view: FleetView, screen: Screen, command: str) -> list[str]:

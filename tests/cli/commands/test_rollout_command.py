@@ -289,6 +289,15 @@ def test_closed_window_needs_no_action(shell: Shell) -> None:
     assert f"window that opens at {last + timedelta(days=1):%Y-%m-%d} 00:00 UTC" in words(ended.out)
 
 
+def test_hold_time_needs_no_action(shell: Shell) -> None:
+    """If the hold time of a fleet's deletion ends after the timeout, ``--until-converged`` says when, and asks for no action."""
+    fleet = RunningFleet.create(shell, replicas=1)
+    fleet.edit("  placement:", "  state: Absent\n  deletionPolicy: Delete\n  placement:")
+    ended = fleet.reconcile("--timeout", "60")
+    assert ended.code == 1
+    assert re.search(r"Stopped: web waits until \S+ \S+ UTC, after the timeout", words(ended.out))
+
+
 def test_change_in_place_is_pending(shell: Shell) -> None:
     """``--detailed-exitcode`` reports a rollout in place, although its first pass changes no VM."""
     fleet = RunningFleet.create(shell, "update: {}", replicas=2)
