@@ -135,8 +135,8 @@ class WorkQueue:
     ) -> None:
         """Queue a key to be due in ``delay`` seconds. An earlier due time is kept.
 
-        One exception: if a pass has failed, its pause replaces a resync that was requested while
-        the pass ran.
+        One exception: if a pass has failed, its pause replaces what was requested while the pass
+        ran, unless that was for a change.
         """
         if self._closed:
             return
@@ -253,7 +253,7 @@ def _merge(one: QueueEntry | None, other: QueueEntry, now: float) -> QueueEntry:
 
     If both are due, the higher urgency and the smaller batch count.
     """
-    if one is None or (other.failing and one.urgency is Urgency.RESYNC):
+    if one is None or (other.failing and one.urgency is not Urgency.CHANGE):
         return other
     first, second = sorted((one, other), key=lambda entry: entry.due)
     if second.due > now:

@@ -112,9 +112,9 @@ def test_earliest_time_counts() -> None:
     assert run(story()) == [pytest.approx(5.0), pytest.approx(5.0)]
 
 
-@pytest.mark.parametrize(("wanted", "waits"), [(RESYNC, 8.0), (CHANGE, 0.0)])
+@pytest.mark.parametrize(("wanted", "waits"), [(RESYNC, 8.0), (FOLLOW_UP, 8.0), (CHANGE, 0.0)])
 def test_failing_fleet_waits(wanted: Urgency, waits: float) -> None:
-    """A resync that was requested during a failing pass waits for its pause; an edited spec does not."""
+    """A pass that was requested during a failing one waits for its pause, unless the spec was edited."""
 
     async def story() -> float:
         queue, clock = a_queue(), LoopClock(NOW)
