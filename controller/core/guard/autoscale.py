@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Reason
-from controller.core.model.steps import Create, Install, Operate, Traffic
+from controller.core.model.steps import Create, Install, Operate, Prepare, Traffic
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -68,7 +68,8 @@ def _frozen(fleet: Fleet, plan: Plan) -> Iterator[str]:
     growing = {pool.name for pool in fleet.pools if pool.autoscale}
     for step in plan.steps:
         adds = (isinstance(step, Create) and step.pool in growing) or isinstance(step, Install)
+        prepares = isinstance(step, Prepare) and step.slot.rpartition("/")[0] in growing
         starts = isinstance(step, Operate) and step.action is Action.START
         restores = isinstance(step, Traffic) and not step.stops
-        if not (adds or restores or (starts and step.reason is Reason.WARM_POOL)):
+        if not (adds or prepares or restores or (starts and step.reason is Reason.WARM_POOL)):
             yield f"a frozen fleet would get a change that adds no VM ({step.reason})"

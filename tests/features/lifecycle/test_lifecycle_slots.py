@@ -186,16 +186,17 @@ def test_reserved_nic_is_no_failed_template() -> None:
 
 
 def test_autoscaling_fills_and_empties_slots() -> None:
-    """The count decides how many slots have VMs, also in a frozen fleet, and a slot that returns has its disk."""
+    """The count decides how many slots have VMs, also in a frozen fleet: a new slot gets a disk, an old one has its own."""
     web = ScalingFleet(4, autoscale=autoscale(), identity={}, template=with_disks())
     web.reach(4)
     before = {one.tags[tags.SLOT]: disks_of(one) for one in web.vms.values()}
     web.needs = 2
     web.reach(2)
     assert sorted(one.tags[tags.SLOT] for one in web.vms.values()) == ["1", "2"]
-    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
-    web.until(lambda: len(web.serving) == 4)
-    assert {one.tags[tags.SLOT]: disks_of(one) for one in web.vms.values()} == before
+    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 5
+    web.until(lambda: len(web.serving) == 5)
+    after = {one.tags[tags.SLOT]: disks_of(one) for one in web.vms.values()}
+    assert after == {**before, "5": after["5"]}
 
 
 def test_size_must_exist_in_the_zone() -> None:
