@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
+from providers.base import InstallExtension, PowerOperation, TrafficChange
 
 if TYPE_CHECKING:
     from providers.base import ScaleSetRef
@@ -21,8 +22,8 @@ _OWN_SPEC_REASONS = frozenset(
     }
 )
 """Reasons of freezes that are caused by the fleet's own spec."""
-_GROWTH = frozenset({"ScaleOut", "ExtensionMissing", "RecordCopied"})
-_GROWTH_BY_VERB = {"create": {"Evicted", "FailedCreate"}, "traffic": {"DrainEnded"}}
+_MISSING = frozenset({"ScaleOut", "Evicted", "FailedCreate", "SlotEmpty"})
+"""Reasons for a VM that its pool lacks, as opposed to the successor of one that it has."""
 
 
 def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> None:
@@ -33,10 +34,7 @@ def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> No
     intent = change.intent
     if intent is None or intent.fleet is None:
         return
-    growth = _GROWTH.union(_GROWTH_BY_VERB.get(change.verb, ()))
-    if intent.fleet.pools[0].autoscale and (
-        change.verb == "putGroup" or set(intent.reasons.values()) <= growth
-    ):
+    if intent.fleet.pools[0].autoscale and _only_adds(change, set(intent.reasons.values())):
         return
     observation_received = truth.view(process, change.ref).pass_started_at
     valid = truth.world.history.valid(process, observation_received)
@@ -44,6 +42,18 @@ def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> No
         truth.world.report(
             "I15", f"{change.verb} of {change.ref.name} for a spec that was missing or invalid"
         )
+
+
+def _only_adds(change: Change, reasons: set[str]) -> bool:
+    """Whether a change only brings a missing VM into service, or writes records."""
+    request = change.request
+    if isinstance(request, TrafficChange):
+        return not request.stop
+    if request is PowerOperation.START:
+        return reasons == {"WarmPool"}
+    if change.verb in {"create", "prepare"}:
+        return reasons <= _MISSING
+    return change.verb == "putGroup" or isinstance(request, InstallExtension)
 
 
 def others_not_frozen(truth: GroundTruth, process: Process, ref: ScaleSetRef, freeze: str) -> None:
