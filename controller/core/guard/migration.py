@@ -51,7 +51,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     for step in plan.migrations if old else ():
         what = f"{step.instance} of the old set would be changed ({step.action})"
         yield from (f"{what}, {why}" for why in _objections(fleet, observed, step, marked))
-    is_unapproved = plan.approval and not (plan.approval.given or plan.approval.removes_pool)
+    is_unapproved = plan.approval and plan.approval.holds_scale_in and not plan.approval.given
     if is_unapproved and any(step.action in _OUT for step in plan.migrations):
         yield "old VMs would be taken out of service before the edit is approved"
     replicas = sum(pool.wanted.total for pool in fleet.pools)

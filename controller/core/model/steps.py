@@ -272,7 +272,8 @@ class SpreadReport:
 class Approval:
     """An approval that the plan needs before VMs are deleted. ``given``: the spec contains it.
 
-    ``removes_pool``: it is only for VMs whose pool is no longer in the spec, and no other deletion waits for it.
+    ``removes_pool``: it is for VMs whose pool is no longer in the spec.
+    ``holds_scale_in``: the scale-in of the other pools, or the deletion of the fleet, waits for it.
     ``in_large_removal``: the deletion is small, but part of a large one.
     """
 
@@ -281,6 +282,7 @@ class Approval:
     given: bool
     removes_pool: bool = False
     in_large_removal: bool = False
+    holds_scale_in: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -489,7 +491,7 @@ class Plan:
     @property
     def held(self) -> tuple[Delete, ...]:
         """The deletions that are not sent before the plan is approved."""
-        if not self.awaits_approval:
+        if self.approval is None or self.approval.given or not self.approval.holds_scale_in:
             return ()
         return tuple(step for step in self.deletes if step.reason in NEED_APPROVAL)
 

@@ -58,7 +58,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
 def is_scale_in_unapproved(context: PlanningContext) -> bool:
     """Whether surplus VMs, or those of a fleet that is to be deleted, wait for an approval."""
     needed = needed_approval(context)
-    return needed is not None and not (needed.given or needed.removes_pool)
+    return needed is not None and needed.holds_scale_in and not needed.given
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
@@ -91,7 +91,8 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
 
     ``adopted`` of them are only surplus because ``spec.adopt`` adds VMs. Those always need one, and so do deletions that
     are part of a large removal over several fleets or several edits, and the VMs ``outside`` all pools, whose pool is no
-    longer in the spec. The approval of the latter is asked for when no other one is needed.
+    longer in the spec. The approval of the latter is asked for when no other one is needed. It also holds the
+    ``removed`` VMs if the edit is large with both.
     """
     words = f"{removed} of {members} VMs would be deleted"
     if removed and adopted:
@@ -113,8 +114,11 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
             f"{outside} {vms} in a pool that is no longer in the spec; "
             "restore the pool, or approve the deletion"
         )
+        is_large = removed > 0 and is_large_deletion(removed + outside, members)
+        if is_large:
+            why = f"{removed + outside} of {members} VMs would be deleted, which is {large}: {why}"
         needed = approval_for(fleet, Cause.POOL_REMOVED, why, used, now)
-        return replace(needed, removes_pool=True)
+        return replace(needed, removes_pool=True, holds_scale_in=is_large)
     return None
 
 

@@ -85,7 +85,7 @@ def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     if is_deletion_requested(fleet):
         return bool(_vms(fleet, observed))
     is_scale_in = plan.requested_deletions > 0 or bool(plan.draining_for_scale_in)
-    is_waiting = plan.approval is not None and not plan.approval.removes_pool
+    is_waiting = plan.approval is not None and plan.approval.holds_scale_in
     # A migration and an edit of autoscale go ahead without a deletion in the plan.
     now = observed.observed_at
     is_migration = bool(plan.migration) and _count(fleet, observed, now) > _left(fleet)
@@ -147,8 +147,7 @@ def new_tag_value(
     ``deleted`` VMs are to be deleted on request.
     """
     found = parse(_tags(observed).get(SCALED_IN))
-    # No other deletion waits for the approval of a removed pool.
-    waits = approval is not None and not (approval.removes_pool and deleted)
+    waits = approval is not None and (approval.holds_scale_in or not deleted)
     if approval is not None and approval.given:
         new = ScaleInRecord()
     elif approval is not None and waits and (approval.in_large_removal or observed.others):

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.reasons import Reason
-
 if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -13,7 +11,6 @@ if TYPE_CHECKING:
 MAX_DELETE_BATCH = 50
 """VMs in one delete request. Azure documents no limit; a small batch limits the effect of a failure."""
 MAX_CREATE_WAVE = 50
-_NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
 
 
 def delete_batch(fleet: Fleet, plan: Plan) -> tuple[str, ...]:
@@ -24,14 +21,8 @@ def delete_batch(fleet: Fleet, plan: Plan) -> tuple[str, ...]:
     """
     if plan.deleting:
         return ()
-    approval = plan.approval
-    unapproved = approval is not None and not approval.given and not approval.removes_pool
-    names = [
-        victim.instance
-        for step in plan.deletes
-        if not (unapproved and step.reason in _NEED_APPROVAL)
-        for victim in step.victims
-    ]
+    steps = (step for step in plan.deletes if step not in plan.held)
+    names = [victim.instance for step in steps for victim in step.victims]
     return tuple(names[: 1 if fleet.quorum else MAX_DELETE_BATCH])
 
 

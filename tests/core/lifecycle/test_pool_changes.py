@@ -10,6 +10,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.model.observed import Member, Memory
+from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
@@ -79,6 +80,18 @@ def test_removed_pool_blocks_no_other_scale_in() -> None:
     made = planned(fleet, lost_pool(front=4))
     assert made.approval is not None
     assert (len(made.victims), delete_batch(fleet, made)) == (1, made.victims)
+    assert until_approved(made) == f"until then only {made.victims[0]} is deleted"
+
+
+def test_removed_pool_makes_an_edit_large() -> None:
+    """A scale-in that is large together with a removed pool waits too, and one approval covers both."""
+    fleet, members = a_fleet(pools=(a_pool(1, name="front"),)), lost_pool(front=9)
+    made = planned(fleet, members)
+    assert made.approval is not None
+    assert (len(made.victims), delete_batch(fleet, made)) == (8, ())
+    assert made.approval.why.startswith("11 of 12 VMs would be deleted")
+    approved = replace(fleet, approval=made.approval.token)
+    assert len(delete_batch(approved, planned(approved, members))) == 11
 
 
 def test_removed_pool_serves_until_the_others_do() -> None:
