@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 _ONLY_TRAFFIC = Drain(timeout_minutes=0)
-_LATE = timedelta(minutes=1)
 _OF_BROKEN_VMS = frozenset({Reason.UNHEALTHY, Reason.FAILED})
 _IGNORE_JOBS = frozenset({*_OF_BROKEN_VMS, Reason.STOPPED, Reason.POOL_REMOVED})
 """Repairs do not wait for ``idleFirst``, and its metric is not read for a pool that the spec no longer has."""
@@ -84,9 +83,7 @@ def draining(
     member = one.member
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
-    # Hooks would take a new start for another drain, so they may be called a little late.
-    late = _LATE if context.fleet.drain and context.fleet.drain.hooks else timedelta()
-    if record.is_provisional and context.now > (record.drained_at or context.now) + late:
+    if record.is_provisional and context.now > (record.drained_at or context.now):
         record = replace(record, drained_at=tag_values.next_minute(context.now))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:

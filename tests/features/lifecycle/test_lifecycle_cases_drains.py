@@ -216,6 +216,19 @@ def test_requested_drain_gets_its_whole_time() -> None:
     assert restarted.minute - drained.minute >= 9
 
 
+@pytest.mark.parametrize("pause_seconds", [20, 50])
+def test_late_hook_gets_its_whole_time(pause_seconds: int) -> None:
+    """The timeout of a drain runs from the first call of its hook, however the passes fall into the minutes."""
+    web = RunningFleet({"consul": never_drained}, drain={**HOOK, "timeoutMinutes": 1})
+    web.edit(replicas=2)
+    while not web.sent("delete") and len(web.passes) < 20:
+        web.one_pass()
+        web.skip(pause_seconds / 60)
+    first, *_, last = web.hooks.called
+    assert (last.at - first.at).total_seconds() >= 60
+    assert (len(web.sent("delete")), last.call.id) == (1, first.call.id)
+
+
 def test_scale_in_takes_vm_without_traffic() -> None:
     """A scale-in chooses only the VM that a person has taken out of the load balancer."""
     web = RunningFleet(placement=ONE_ZONE, drain={"timeoutMinutes": 1})
