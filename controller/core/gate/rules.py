@@ -254,7 +254,7 @@ _SHRINKING = Kind.SCALE_IN | Kind.POOL_REMOVAL
 RULES = (
     # What a person has forbidden comes first: it does not end by waiting, so it is the reason to show.
     Rule(_protected, Kind.CLEAN_UP | _SHRINKING | WORK),
-    Rule(_approved, Kind.POOL_REMOVAL | Kind.DISRUPTION),
+    Rule(_approved, Kind.POOL_REMOVAL | WORK),
     Rule(_successor_is_described, Kind.CLEAN_UP | WORK),
     Rule(_failed_recently, Kind.CLEAN_UP),
     Rule(_meltdown, Kind.INFERRED),

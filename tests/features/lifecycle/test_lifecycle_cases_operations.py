@@ -404,3 +404,16 @@ def test_typing_error_during_a_rollout(replicas: int) -> None:
         web.region.make_unhealthy(vm(serial))
     web.run(4)
     assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 14)
+
+
+def test_typing_error_during_a_drain() -> None:
+    """While an edit to no VMs waits for approval, a drained VM serves again if its successor fails."""
+    web = RunningFleet(
+        replicas=14, update={"maxSurge": 1, "steps": []}, drain={"timeoutMinutes": 3}
+    )
+    web.edit(NEW)
+    web.until(lambda: web.sent("drain"))
+    web.edit(replicas=0)
+    web.region.make_unhealthy(vm(15))
+    web.run(5)
+    assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 14)

@@ -19,10 +19,13 @@ from tests.harness.simulation.bugs.scripts import (
     SETTLE_SECONDS,
     approved_twice,
     commit,
+    count_members,
     quiet_options,
+    set_replicas,
 )
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
+from tests.harness.simulation.spec_text import Version
 from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
@@ -68,6 +71,17 @@ async def pool_is_lost(world: World) -> None:
         await _set_pools(world, *numbers)
 
 
+async def typo_during_a_rollout(world: World) -> None:
+    """An edit asks for no VMs while the first new VM of a rollout is starting."""
+    set_replicas(world, web=16)
+    await pass_time(2 * SETTLE_SECONDS)
+    world.desired["web"] = replace(world.desired["web"], versions=(Version("2.0.0"),))
+    commit(world)
+    await world.until(lambda: count_members(world, "web") > 16, SETTLE_SECONDS)
+    set_replicas(world, web=0)
+    await pass_time(SETTLE_SECONDS)
+
+
 async def switched_off_for_the_night(world: World) -> None:
     """A person deallocates all VMs of a Spot fleet, and starts them again."""
     desired = world.desired["web"]
@@ -100,6 +114,13 @@ BUGS: Mapping[str, Bug] = {
         ((approvals, "approval", _removed_pools_approved), NO_GUARD),
         _TWO_POOLS,
         pool_is_lost,
+    ),
+    "rollout-deletes-beside-typo": Bug(
+        "while an edit to no VMs waits for its approval, a rollout deletes VMs whose successors do not serve",
+        (without_rules(rules._approved), NO_GUARD),
+        Search(options=quiet_options(600.0, traits=Traits(health=True, update={"maxSurge": 1}))),
+        typo_during_a_rollout,
+        breaks=("I9",),
     ),
     "no-power-state-is-failed-creation": Bug(
         "a VM for which Azure shows no power state counts as a failed creation",

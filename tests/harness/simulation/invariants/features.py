@@ -15,6 +15,7 @@ from tests.harness.simulation.moments import (
     SPOT_PRICE,
     least_cost,
     limits_of,
+    pool_of,
     slot_number,
     version_in,
     version_of,
@@ -25,7 +26,7 @@ from tests.harness.simulation.old_set import old_ref
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
     from tests.harness.simulation.invariants.disruptions import Disruption
@@ -134,18 +135,18 @@ def waves_keep_their_order(
 def large_edits_are_approved(
     truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
 ) -> Iterator[str]:
-    """I9: an edit that leaves more than ten and 30 % fewer VMs removes none without an approval, however slowly it would."""
-    world, reasons = truth.world, change.intent.reasons.values() if change.intent else ()
+    """I9: an edit that leaves more than ten and 30 % fewer VMs removes none without an approval, however slowly it would.
+
+    Until then, no other work deletes a healthy VM that is surplus by the edit, unless its successor serves.
+    """
+    world = truth.world
+    reasons = change.intent.reasons if change.intent and change.deletes else {}
     is_old_vm = isinstance(change.request, OldVmChange) and change.request.action.value != "start"
-    is_removal = is_old_vm or (change.deletes and "ScaleIn" in reasons)
-    if not is_removal or world.approved(fleet):
+    is_removal = is_old_vm or "ScaleIn" in reasons.values()
+    is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
+    if not is_removal or fleet.absent or world.approved(fleet):
         return
-    left = sum(
-        (pool.autoscale.max_replicas if pool.autoscale.metrics else pool.autoscale.min_replicas)
-        if pool.autoscale
-        else pool.replicas
-        for pool in fleet.pools
-    )
+    left = sum(map(_left_by_edit, fleet.pools))
     # VMs beyond what any spec or the load has wanted go without an edit.
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
     if fleet.pools[0].autoscale:
@@ -155,6 +156,30 @@ def large_edits_are_approved(
     had = min(needed, *map(_in_place, counted))
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
+
+
+def _left_by_edit(pool: Pool) -> int:
+    rules = pool.autoscale
+    if rules is None:
+        return pool.replicas
+    return rules.max_replicas if rules.metrics else rules.min_replicas
+
+
+def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool:
+    """Whether a VM is healthy, none serves in its place, and the spec would create none after its deletion."""
+    if not all(name in moment.proven and name not in moment.roles for moment in moments):
+        return False
+    is_replaced = any(
+        moment.vms[other].tags.get(tags.REPLACES) == name
+        for moment in moments
+        for other in moment.serving
+    )
+    members = moments[-1].members
+    pool = pool_of(fleet, members[name])
+    if pool is None or is_replaced:
+        return False
+    place = slot_number(members[name]) or sum(pool_of(fleet, vm) is pool for vm in members.values())
+    return place > _left_by_edit(pool)
 
 
 def _in_place(moment: Moment) -> int:
