@@ -79,8 +79,9 @@ def after_pass(
     if current is None and not has_records:
         return _after_first_adoption(fleet, observed, plan)
     written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
-    if current is None:
-        # The tags were removed. Without the numbers, each pass would take the records for lost as well.
+    if current is None or current.next < plan.reservation.next:
+        # The tags were removed, or a VM has a higher number, which must outlast it.
+        # Without the numbers, each pass would take the records for lost as well.
         current = Serials(plan.reservation.next, plan.reservation.next)
         written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
     seen = replace(observed, serials=current)

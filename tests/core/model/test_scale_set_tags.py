@@ -223,3 +223,10 @@ def test_rename_alone_writes_no_tags() -> None:
     assert seen.scale_set is not None
     former = replace(seen.scale_set, tags={**seen.scale_set.tags, tags.FLEET: "shop"})
     assert tags_after_pass(2, replace(seen, scale_set=former)) is None
+
+
+def test_number_above_the_tag_is_recorded() -> None:
+    """The number of a VM that has arrived after the tags were lost is recorded, so that no later VM gets its name."""
+    written = tags_after_pass(3, an_observation((1, 2, 10), 10, 10))
+    assert written is not None
+    assert written[tags.SERIALS] == "11/11"
