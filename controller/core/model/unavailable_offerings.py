@@ -290,10 +290,13 @@ def half_open_for(
 
 
 def _is_available_again(one: UnavailableOffering, observed: Observed) -> bool:
+    """Whether a new VM runs. One from just before the failure shows that the template works, but may have got the last room."""
+    failed_at = one.until - delay(one.failures)
     return any(
         member.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and member.instance.power_state is PowerState.RUNNING
-        and member.instance.created_at is not None
+        and (created := member.instance.created_at) is not None
+        and (created >= failed_at or not _lacks_capacity(one.code))
         for member in _trials(one, observed)
     )
 

@@ -339,6 +339,17 @@ def test_running_vm_ends_half_open_refusal(
     assert after.half_open == (() if ended else (one,))
 
 
+@pytest.mark.parametrize("code", [AllocationFailure.ZONE_FULL, AllocationFailure.QUOTA])
+def test_earlier_vm_shows_no_room(code: AllocationFailure) -> None:
+    """A VM that got the last room a minute before a refusal does not end it; one that was created after it does."""
+    memory = Memory(half_open=(replace(HALF_OPEN, code=code.value),))
+    before, after = (
+        observed([a_member(created_at=HALF_OPEN.until + step)]) for step in (-MINUTE, MINUTE)
+    )
+    assert learn_from_failures(memory, before, NOW).half_open == memory.half_open
+    assert learn_from_failures(memory, after, NOW).half_open == ()
+
+
 @pytest.mark.parametrize(
     ("zone", "size", "found"),
     [("1", D2S, True), ("2", D2S, False), (None, D2S, False), ("1", D4S, True)],
