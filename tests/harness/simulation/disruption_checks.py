@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.rollout.progress import Progress
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
     from providers.base import ScaleSetRef
     from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
@@ -216,7 +216,8 @@ class DisruptionChecker(InvariantChecker):
     def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
         """Return the fleet before the faults, if since then only VMs that work were replaced, and it has as many again.
 
-        Missing VMs are created wherever there is room, and a scale-in cannot always choose.
+        Missing VMs are created wherever there is room, and a scale-in cannot always choose. A VM that was deleted first
+        may find no room for its successor; another one that waits beside its own successor does not fill that gap.
         """
         first, before = self._first_spreads.get(fleet.ref.name, (fleet, now))
         seen, name = self.world.record.sometimes, fleet.ref.name
@@ -225,9 +226,12 @@ class DisruptionChecker(InvariantChecker):
             return spec.placement, [(pool.replicas, pool.autoscale) for pool in spec.pools]
 
         is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
-        has_lost_vms = self._broke or self._changed_by_others or seen["fault eviction"]
+        worked = {vm for vm in self.began_to_work if vm.startswith(f"{name}-")}
+        vanished = worked - now.vms.keys() - self.deletions_requested
+        has_lost_vms = self._broke or self._changed_by_others or vanished
         is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
-        is_complete = (
+        succeeded = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
+        is_complete = succeeded.isdisjoint(now.disruption_records) and (
             len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
         )
         # A warm VM is started in the zone that it has.
@@ -278,10 +282,14 @@ class DisruptionChecker(InvariantChecker):
         return super().wanted(process, with_fewest_vms(fleet, self._moments(process, fleet.ref)))
 
     def allowed(self, process: Process, change: Change, fleet: Fleet) -> dict[str, int]:
-        """I1: a pool may have one more VM for each marked one, up to ``maxSurge``, besides substitutes and VMs with a role."""
+        """I1: a pool may have one more VM for each marked one, up to ``maxSurge``, besides substitutes and VMs with a role.
+
+        A scale-in may first create as many as the promise of its count lacks in emptier zones.
+        """
         moments, found = self._moments(process, fleet.ref), {}
         fleet = with_most_vms(fleet, moments)
-        is_beside = bool(change.intent and change.intent.reasons[change.names[0]] in _BESIDE_POOL)
+        reason = change.intent.reasons[change.names[0]] if change.intent else ""
+        is_beside = reason in _BESIDE_POOL
         for pool in fleet.pools:
             own = [
                 (at, vm) for at in moments for vm in at.vms.values() if pool_of(fleet, vm) is pool
@@ -300,6 +308,8 @@ class DisruptionChecker(InvariantChecker):
             surge = min(len(marked), limits_of(fleet, pool).surge)
             # VMs for the same purpose may be requested at the same time.
             more = len(beside) + is_beside * max(2, pool.replicas)
+            if reason == "ScaleIn":
+                more += max(_room_for_moves(fleet, pool, at) for at in moments[:-1])
             found[first_name(pool.name)] = pool.replicas + surge + more
         return found
 
@@ -418,6 +428,19 @@ class DisruptionChecker(InvariantChecker):
         asked = {one.id for spec in specs for one in spec.operations if one.action is action}
         if self._operations[name, action] > len(asked):
             self.world.report("I32", f"{name} gets {action} once more than {sorted(asked)} ask for")
+
+
+def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
+    """Return by how many VMs a pool may exceed its count while a scale-in moves VMs: docs/concepts/placement.md, "Promises"."""
+    count = fleet.replicas if fleet.quorum else pool.replicas
+    most_in_zone = (count - 1) // 2 if fleet.quorum else pool.spare
+    own = {name for name, vm in at.members.items() if pool_of(fleet, vm) is pool}
+    surplus = len(own) - pool.replicas
+    if surplus <= 0 or not most_in_zone:
+        return 0
+    zones = Counter(at.vms[name].zone for name in at.proven if fleet.quorum or name in own)
+    may_stay = (min(zones[zone], most_in_zone) for zone in set(zones) - fleet.placement.excluded)
+    return surplus + max(0, min(count - sum(may_stay), max(1, limits_of(fleet, pool).surge)))
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

@@ -22,6 +22,7 @@ from providers.simulated.world.scenario import (
     Scenario,
     ZoneOutage,
 )
+from tests.harness.crash import is_off
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault
@@ -330,6 +331,9 @@ class OtherActors:
     def edit_vm(self, record: InstanceRecord, edit: ForeignEdit) -> None:
         if edit.tags.get(tags.HOLD) is None:
             self._world.checker.note_foreign_change(record.name)
+        if edit.operation and is_off(record):
+            # It no longer shows its failure, and a pass may already be creating another VM in its place.
+            self._world.checker.by_people.add(record.name.lower())
         events.apply(self._world.region.world, edit, self._world.now)
 
     @property
