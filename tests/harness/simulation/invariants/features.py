@@ -106,7 +106,11 @@ def cost_limit_is_kept(
     first, last = moments[0], moments[-1]
     others = (first.vms.keys() & last.vms.keys()) - {*change.names, *first.disruption_records}
     cost = SPOT_PRICE + least_cost(fleet, moments, [last.vms[name] for name in others])
-    if cost > max(limit, truth.most_billed.get(change.ref.name, 0)):
+    # A VM in quarantine is billed, but has left its place to a successor.
+    in_place = [last.vms[name] for name in others if "@" not in last.roles.get(name, "")]
+    most = truth.most_billed.get(change.ref.name, 0)
+    is_growth = SPOT_PRICE + least_cost(fleet, moments, in_place) > most
+    if is_growth and cost > limit:
         yield f"{change.names[0]} raises the cost to at least {cost}, and the limit is {limit}"
 
 
