@@ -43,7 +43,7 @@ class GroundTruth:
     many VMs existed when it was first used, and those deleted under it. ``moved`` are VMs that a
     controller has assigned to another pool. ``copies``, ``adopted`` and ``without_extensions`` are VMs
     that people copied with their tags, had adopted, or removed the extensions of, in lower case; ``by_people`` are
-    VMs that people have added or started again.
+    VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM.
     """
 
     replacements: frozenset[str] = frozenset()
@@ -56,6 +56,7 @@ class GroundTruth:
         self.evidence: dict[str, Evidence] = {}
         self.fleet_views: dict[tuple[Process, str], FleetView] = {}
         self.deleted_by: dict[str, str] = {}
+        self.replaced_by_plan: dict[str, str] = {}
         self.deleted_after_crash: set[str] = set()
         self.reported_deletions: dict[str, Process] = {}
         self.deleted_were_created: dict[str, float] = {}

@@ -88,6 +88,13 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
         truth.world.report("I9", f"{len(plan)} of {active} are deleted at once without an approval")
 
 
+def note_replacements(truth: GroundTruth, change: Change) -> None:
+    """Remember the plan of each VM that is deleted for a replacement."""
+    if intent := change.intent:
+        replaced = (name for name, why in intent.reasons.items() if why in truth.replacements)
+        truth.replaced_by_plan |= dict.fromkeys(replaced, intent.plan)
+
+
 def scale_in_keeps_replicas(
     truth: GroundTruth, process: Process, change: Change, was: dict[str, InstanceRecord]
 ) -> None:
@@ -95,7 +102,7 @@ def scale_in_keeps_replicas(
 
     VMs that others have deleted since they were counted, at most 30 s before the check, are ignored, because the
     process could not know of them. If a spec with fewer VMs caused deletions while this one was on its way, that spec
-    counts.
+    counts. The replacements of the same plan come after its scale-in, and I28 says how many VMs they leave.
     """
     intent = change.intent
     if intent is None or intent.fleet is None or intent.fleet.absent:
@@ -111,11 +118,11 @@ def scale_in_keeps_replicas(
     sent_at, later = truth.deletions_sent.get(change.ref.id, (0.0, wanted))
     if sent_at > change.fenced_at:
         wanted = {pool: min(count, later.get(pool, count)) for pool, count in wanted.items()}
+    left = {vm.name for vm in truth.active_members(change.ref)}
+    left |= {name for name, plan in truth.replaced_by_plan.items() if plan == intent.plan}
     for pool in sorted({truth.pools.get(name.lower(), "") for name in deleted}):
-        active = sum(
-            truth.pools.get(m.name.lower(), "") == pool for m in truth.active_members(change.ref)
-        )
-        others = _deleted_by_others(truth, process, change, pool)
+        active = sum(truth.pools.get(name.lower(), "") == pool for name in left)
+        others = _deleted_by_others(truth, process, change, pool, left)
         if active + others < wanted.get(pool, 0):
             truth.world.report(
                 "I10",
@@ -123,11 +130,12 @@ def scale_in_keeps_replicas(
             )
 
 
-def _deleted_by_others(truth: GroundTruth, process: Process, change: Change, pool: str) -> int:
+def _deleted_by_others(
+    truth: GroundTruth, process: Process, change: Change, pool: str, there: set[str]
+) -> int:
     view = truth.view(process, change.ref)
     # The process may have made another observation since it sent this.
     is_known = 0 <= change.fenced_at - view.counted_at <= OBSERVATION_SECONDS
-    there = {one.name for one in truth.active_members(change.ref)}
     left = (view.counted if is_known else change.active) - there - set(change.names)
     of_pool = {name.lower() for name in left if truth.pools.get(name.lower(), "") == pool}
     # No process knows the deletions of a killed one (decision 0029), nor those of a process that it does not know.
