@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import FLEET, OWNER, SLOT, owner_mark
+from controller.core.model.tags import FLEET, OWNER, RELEASED, SLOT, owner_mark
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
 from providers.simulated.world import events
@@ -96,6 +96,8 @@ class People:
             obstacle = obstacles[ref.name]
             world.events.undo_commands(ref)
             self._repair_vms(ref)
+            if obstacle == "UnknownMember":
+                self._release_strangers(ref)
             if again and obstacle:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
@@ -165,6 +167,14 @@ class People:
                 edit = ForeignEdit(0, name, operation=PowerOperation.DEALLOCATE)
                 world.actors.edit_vm(now.vms[name], edit)
                 world.events.request(Action.REPLACE, ref, name)
+
+    def _release_strangers(self, ref: ScaleSetRef) -> None:
+        """Say that the VMs which others have created are not to be managed."""
+        world = self._world
+        for vm in world.checker.members(ref):
+            if OWNER not in vm.tags and vm.name.lower() not in world.checker.adopted:
+                released = ForeignEdit(0, vm.name, {OWNER: RELEASED})
+                events.apply(world.region.world, released, world.now)
 
     def _restore_owners(self) -> None:
         """Restore lost owner tags, and delete copies of VMs that claim a slot."""
