@@ -82,6 +82,7 @@ EXPECTED = frozenset(
         *("traffic restored", "calm checked", "promises checked", "single pass"),
         "approval awaited",
         "overshoot frozen",
+        "fault domain full",
         "one-shot",
         "specs reverted",
         "torn trail",

@@ -227,7 +227,8 @@ def _with_features(rng: random.Random, options: Options) -> Options:
         if rng.random() < chance
     ]
     size = options.replicas or options.max_replicas
-    traits = draw_traits(rng, wanted, size, partial(is_valid, SpecRepository(), size=size))
+    accepts = partial(is_valid, SpecRepository(), size=size)
+    traits = draw_traits(options.seed, rng, wanted, size, accepts)
     if traits.update:
         more: Block = {"windows": _windows(rng, options.closed)} if options.closed else {}
         more |= {"expireAfterDays": 30} if Event.OLD_AGE in events else {}

@@ -30,6 +30,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.event_loop import pass_time
+from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.options import Event
 from tests.harness.simulation.spec_text import HEADROOM, with_replicas
 
@@ -179,7 +180,7 @@ class Events:
 
     def _toggle_zone(self, ref: ScaleSetRef) -> None:
         desired, one = self._world.desired[ref.name], self.choose_vm(ref)
-        zone = "" if desired.traits.excluded or one is None else str(one.zone)
+        zone = "" if desired.traits.excluded or one is None else domain_of(one)
         traits = replace(desired.traits, excluded=zone)
         self._world.actors.commit_spec(replace(desired, traits=traits))
 
@@ -196,11 +197,14 @@ class Events:
         running = [vm for vm in members if vm.life.phase is Phase.RUNNING]
         return self._rng.choice(running) if running else None
 
-    def _lose_zone(self, _ref: ScaleSetRef) -> None:
+    def _lose_zone(self, ref: ScaleSetRef) -> bool:
+        if self._world.options.traits.fault_domains:
+            return self._make_zone_unhealthy(ref)
         now = self._world.now
         self._world.region.add(
             ZoneOutage(self._rng.choice("123"), now, now + self._rng.uniform(200, 900))
         )
+        return True
 
     def _change_load(self, ref: ScaleSetRef) -> None:
         self._world.workload.extra[ref.name] = self._rng.choice([-2, -1, 1, 2, HEADROOM + 1])
@@ -214,9 +218,13 @@ class Events:
         return one is not None
 
     def _make_zone_unhealthy(self, ref: ScaleSetRef) -> bool:
-        if one := self.choose_vm(ref):
-            self._world.region.make_unhealthy(zone=one.zone, seconds=self._rng.uniform(100, 500))
-        return one is not None
+        if (one := self.choose_vm(ref)) is None:
+            return False
+        seconds, members = self._rng.uniform(100, 500), self._world.checker.members(ref)
+        beside = [vm.name for vm in members if domain_of(vm) == domain_of(one)]
+        for name in [None] if one.zone else beside:
+            self._world.region.make_unhealthy(name, zone=one.zone, seconds=seconds)
+        return True
 
     def _offer_maintenance(self, ref: ScaleSetRef) -> bool:
         if one := self.choose_vm(ref):

@@ -167,6 +167,7 @@ class FaultyProvider(Middleware):
                 found = await world.checker.applying(process, change, action)
                 if has_new_error:
                     world.actors.rare.let_creation_fail(change.ref, change.names[0])
+                world.lasting.fail_in_full_domain(change)
             if process.dead or not world.occurs(Fault.LOST_APPLIED):
                 _set_result(answer, found)
             else:

@@ -6,8 +6,9 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
-from providers.base import Health, LockLevel
+from providers.base import Health, InstanceRequest, LockLevel
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
+from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.options import Event
 from tests.harness.simulation.spec_text import SCARCE_FAMILY
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from providers.base import ScaleSetRef, ScaleSetSnapshot
     from providers.simulated.world.records import InstanceRecord
     from providers.simulated.world.scenario import Scenario
+    from tests.harness.simulation.change import Change
     from tests.harness.simulation.world import World
 
 _LOCK = "lasting"
@@ -62,8 +64,15 @@ class LastingConditions:
         return vm is not None
 
     def _fill_zone(self, _ref: ScaleSetRef) -> None:
-        self.full_zones.add(self._world.rng.choice("123"))
+        self.full_zones.add(self._world.options.traits.domain(self._world.rng.choice("123")))
         self._apply()
+
+    def fail_in_full_domain(self, change: Change) -> None:
+        """Let a creation in a full fault domain fail. The region limits only the capacity of zones."""
+        vm = change.request
+        if isinstance(vm, InstanceRequest) and not vm.zone and domain_of(vm) in self.full_zones:
+            self._world.record.hit("fault domain full")
+            self._world.actors.rare.let_creation_fail(change.ref, vm.name, "AllocationFailed")
 
     def _lock_group(self, ref: ScaleSetRef) -> None:
         self.locked.add(ref.resource_group_id)

@@ -18,8 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.model.steps import Create
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool, Share
+    from providers.base import Instance, InstanceRequest
     from providers.simulated.world.records import InstanceRecord
 
 REGULAR_PRICE, SPOT_PRICE = 1.0, 0.5
@@ -102,6 +104,11 @@ def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
     """Return the pool of a VM; None if the spec no longer has it."""
     name = first_name(vm.tags.get(tags.POOL, ""))
     return next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
+
+
+def domain_of(vm: InstanceRecord | InstanceRequest | Instance | Create) -> str:
+    """Return the zone or the fault domain of a VM; nothing if Azure has chosen its place."""
+    return vm.zone or ("" if vm.fault_domain is None else str(vm.fault_domain))
 
 
 def slot_number(vm: InstanceRecord) -> int:

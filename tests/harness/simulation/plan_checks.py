@@ -22,6 +22,7 @@ from controller.core.placement.vacated import read_vacated
 from controller.core.scaling.victim_reasons import UNANSWERED
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
+from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.spec_traits import Traits
 
 if TYPE_CHECKING:
@@ -284,7 +285,8 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     classes = {one.instance.priority for one in owned} | {one.priority for one in plan.creates}
     # Marked VMs beyond the surge still count for their zones, and the plan does not say which these are.
     plain = plain and not (plan.replacing and len(owned) + len(plan.creates) < plan.desired)
-    if not plain or plan.blocked or len(classes) > 1 or not all(one.zone for one in plan.creates):
+    places = [*map(domain_of, plan.creates), *(domain_of(one.instance) for one in owned)]
+    if not plain or plan.blocked or len(classes) > 1 or not places or not all(places):
         return
     # VMs with a hold, a lock or a pending serial number stay. The plan names them only if it would have deleted them.
     if not all(_is_deletable(observed, one) for one in owned):
@@ -303,15 +305,15 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
         return
     zones = _open_zones(observed, plan)
     counts = Counter(dict.fromkeys(zones, 0))
-    counts.update(str(one.instance.zone) for one in owned if one.instance.zone in zones)
+    counts.update(domain_of(one.instance) for one in owned if domain_of(one.instance) in zones)
     best, gone = dict(counts), set(plan.victims)
     for _ in range(sum(one.name in gone for one in owned)):
         best[max(best, key=lambda zone: best[zone])] -= 1
     for _ in plan.creates:
         best[min(best, key=lambda zone: best[zone])] += 1
     found = Counter(counts)
-    found.subtract(str(one.instance.zone) for one in owned if one.name in gone)
-    found.update(str(one.zone) for one in plan.creates)
+    found.subtract(domain_of(one.instance) for one in owned if one.name in gone)
+    found.update(map(domain_of, plan.creates))
     skew = max(found.values()) - min(found.values())
     if skew > max(best.values()) - min(best.values()):
         yield f"{dict(found)} after the plan, but {best} is possible"
@@ -327,8 +329,8 @@ def _floor_decides(owned: list[Member], plan: Plan) -> bool:
 def _open_zones(observed: Observed, plan: Plan) -> list[str]:
     """Return the zones to spread over. A new VM that has failed where an old one was down is replaced elsewhere: docs/concepts/rollouts.md."""
     replaced = {one.replaces for one in plan.creates if one.reason is Reason.FAILED}
-    failed = {str(one.instance.zone) for one in observed.owned if one.name in replaced}
-    closed = (failed & read_vacated(observed).down) - {one.zone for one in plan.creates}
+    failed = {domain_of(one.instance) for one in observed.owned if one.name in replaced}
+    closed = (failed & read_vacated(observed).down) - set(map(domain_of, plan.creates))
     return [zone for zone in plan.spread.before if zone not in closed]
 
 

@@ -97,12 +97,12 @@ class RareStates:
         """Refuse a creation with a code that is in no list."""
         raise Rejected(_UNLISTED, "The request cannot be completed.")
 
-    def let_creation_fail(self, ref: ScaleSetRef, name: str) -> None:
-        """Let a creation that was accepted fail with a code that is in no list."""
+    def let_creation_fail(self, ref: ScaleSetRef, name: str, code: str = _UNLISTED) -> None:
+        """Let a creation that was accepted fail, by default with a code that is in no list."""
         world = self._world.region.world
         record = world.vms.member(ref, name)
         if record is not None and record.life.phase is Phase.CREATING:
-            problem = Problem(_UNLISTED, "The request cannot be completed.", self._world.now)
+            problem = Problem(code, "The request cannot be completed.", self._world.now)
             fate = PlannedFailure(Phase.CREATING, Phase.CREATE_FAILED, problem)
             world.begin(replace(record, fate=fate), Phase.CREATING, self._world.now)
 

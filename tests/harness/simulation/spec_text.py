@@ -218,12 +218,13 @@ class DesiredFleet:
         most = self._with_spare + (HEADROOM * len(self._kinds) if traits.autoscale else 0)
         need = -(-most // (2 if traits.excluded else 3))
         return _given(
-            zones=["1", "2", "3"],
+            zones=not traits.fault_domains and ["1", "2", "3"],
+            faultDomains=traits.fault_domains or None,
             maxSkew=traits.max_skew > 1 and traits.max_skew,
             whenUnsatisfiable=traits.block and "Block",
             maxPerZone=traits.zone_cap is not None and max(1, need + traits.zone_cap + slack),
-            weights=traits.heavy and {traits.heavy: 2},
-            exclude=traits.excluded and [traits.excluded],
+            weights=traits.heavy and {traits.domain(traits.heavy): 2},
+            exclude=traits.excluded and [traits.domain(traits.excluded)],
         )
 
     def _pool(self, kind: _PoolKind, replicas: int, version: Version) -> Block:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import random
 from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 if TYPE_CHECKING:
-    import random
     from collections.abc import Callable, Collection, Iterable
 
 Block: TypeAlias = "dict[str, Any]"
@@ -26,6 +26,7 @@ class Traits:
         autoscale: The algorithm.
         cost: The VMs that ``maxHourlyCost`` allows beyond the wanted ones; it may be negative.
         waves: The second fleet is in a later wave than the first.
+        fault_domains: The value of ``faultDomains``, in place of zones.
     """
 
     quorum: str = ""
@@ -55,6 +56,7 @@ class Traits:
     migration: bool = False
     cost: int | None = None
     waves: bool = False
+    fault_domains: int | str = 0
 
     @property
     def names(self) -> list[str]:
@@ -74,6 +76,11 @@ class Traits:
     def is_plainly_spread(self) -> bool:
         """Whether all zones have the same weight and no limit."""
         return not self.heavy and not self.excluded and self.zone_cap is None
+
+    def domain(self, zone: str) -> str:
+        """Return a zone, or the fault domain that takes its part."""
+        count = self.fault_domains
+        return str(int(zone) % count) if count and isinstance(count, int) else zone
 
     def without(self, names: Collection[str]) -> Traits:
         """Return the traits without some features, and without those that need them."""
@@ -141,7 +148,7 @@ def _on(_rng: random.Random, _size: int) -> bool:
     return True
 
 
-FEATURES = {
+_DRAWN_TOGETHER = {
     "quorum": Feature(0.1, _one_of("Warn", "Require")),
     "admit": Feature(0.05, _on, ("quorum",)),
     "pools": Feature(0.2, _one_of(2, 2, 2, 3)),
@@ -170,6 +177,11 @@ FEATURES = {
     "cost": Feature(0.1, _one_of(-1, 0, 0, 1)),
     "waves": Feature(0.05, _on, ("update",)),
 }
+_DRAWN_APART = {
+    "fault_domains": Feature(0.1, _one_of(2, 3, 3, 3, "max")),
+}
+"""Each has random numbers of its own, so that a new one changes only the runs that get it."""
+FEATURES = _DRAWN_TOGETHER | _DRAWN_APART
 
 
 def with_needs(names: Iterable[str]) -> list[str]:
@@ -184,13 +196,20 @@ def with_feature(traits: Traits, name: str, rng: random.Random, size: int) -> Tr
 
 
 def draw_traits(
-    rng: random.Random, wanted: Iterable[str], size: int, is_valid: Callable[[Traits], bool]
+    seed: int,
+    rng: random.Random,
+    wanted: Iterable[str],
+    size: int,
+    is_valid: Callable[[Traits], bool],
 ) -> Traits:
     """Draw features in addition to the wanted ones. Of two that exclude each other, a random one is left out."""
-    drawn = [name for name, feature in FEATURES.items() if rng.random() < feature.chance]
+    drawn = [name for name, feature in _DRAWN_TOGETHER.items() if rng.random() < feature.chance]
+    streams = [(name, rng) for name in (*wanted, *rng.sample(drawn, len(drawn)))]
+    apart = ((name, random.Random(f"{name} {seed}")) for name in _DRAWN_APART)
+    streams += ((name, own) for name, own in apart if own.random() < FEATURES[name].chance)
     traits = Traits()
-    for name in (*wanted, *rng.sample(drawn, len(drawn))):
-        more = with_feature(traits, name, rng, size)
+    for name, stream in streams:
+        more = with_feature(traits, name, stream, size)
         if more != traits and is_valid(more):
             traits = more
     return traits

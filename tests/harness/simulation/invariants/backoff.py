@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import InstanceRequest, ProvisioningState
 from providers.simulated.world.lifecycle import Phase
+from tests.harness.simulation.moments import domain_of
 
 if TYPE_CHECKING:
     from providers.base import ScaleSetRef, ScaleSetSnapshot
@@ -89,4 +90,4 @@ def _ends(
 
 
 def _offering(ref: ScaleSetRef, vm: InstanceRecord | InstanceRequest) -> _Offering:
-    return ref.name, vm.zone, vm.size, vm.priority, vm.tags.get("evenkeel-template")
+    return ref.name, domain_of(vm), vm.size, vm.priority, vm.tags.get("evenkeel-template")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.protection.locks import deletion_lock
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants.serving import approvals_work_once
+from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.options import Coordination
 
 if TYPE_CHECKING:
@@ -166,7 +167,7 @@ def one_zone_at_a_time(truth: GroundTruth, change: Change) -> None:
         if record is None or reason in ASKED_FOR or record.life.phase not in SERVING:
             continue
         if reason not in truth.replacements:
-            recent.append((now, str(record.zone)))
+            recent.append((now, domain_of(record)))
     truth.disruptions[change.ref.id] = recent
     if len({zone for _, zone in recent}) > 1:
         truth.world.report("I11", f"{change.names} are deleted in more than one zone: {recent}")

@@ -14,6 +14,7 @@ from providers.base import Priority
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants import features
 from tests.harness.simulation.moments import (
+    domain_of,
     is_being_updated,
     limits_of,
     pool_of,
@@ -321,7 +322,7 @@ def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
 def one_zone_at_a_time(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I11: no serving VM is taken out of service while one in another zone is."""
     others = _in_progress(truth, one) if _begins(one) and one.action is not Action.UPDATE else []
-    elsewhere = [vm.name for vm in others if vm.zone != one.vm.zone]
+    elsewhere = [vm.name for vm in others if domain_of(vm) != domain_of(one.vm)]
     if elsewhere and one.vm.name in truth.disrupted:
         yield f"{one}: {elsewhere} in another zone are out of service"
 

@@ -19,6 +19,7 @@ from controller.spec.values import Action
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.moments import (
+    domain_of,
     least_cost,
     pool_of,
     recorded_count,
@@ -94,10 +95,14 @@ class Situation:
 
     @cached_property
     def broken_warm(self) -> set[str]:
-        """The new VMs of a warm pool that a lasting condition keeps from working. The next attempt comes hours later."""
-        lasting, now = self.world.lasting, self.now
-        new = (name for name, role in now.roles.items() if "n" in role and "@" not in role)
-        return {name for name in new if name in lasting.dead or lasting.is_silent(now.vms[name])}
+        """The new VMs of a warm pool that cannot work, for a lasting condition or a bad template. The next attempt comes hours later."""
+        lasting, now, fails = self.world.lasting, self.now, self.world.events.outcomes_of
+        new = (now.vms[name] for name, role in now.roles.items() if "n" in role and "@" not in role)
+        return {
+            vm.name
+            for vm in new
+            if vm.name in lasting.dead or lasting.is_silent(vm) or fails(version_of(vm))
+        }
 
     @property
     def lacks_vms(self) -> bool:
@@ -450,17 +455,18 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
         if excess > max(0, was.get(promise, 0)):
-            zones = [Counter(vm.zone for vm in at.members.values()) for at in (before, it.now)]
+            zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
 
 
 def _broken_promises(fleet: Fleet, moment: Moment) -> Iterator[tuple[str, int]]:
     """Yield each promise with the number of VMs by which it is broken."""
     placement, vms = fleet.placement, list(moment.members.values())
-    zones = [zone for zone in placement.zones if zone not in placement.excluded]
+    domains = placement.zones or map(str, range(placement.fault_domains))
+    zones = [zone for zone in domains if zone not in placement.excluded]
 
     def counts(of: Iterable[InstanceRecord]) -> list[int]:
-        found = Counter(vm.zone for vm in of)
+        found = Counter(map(domain_of, of))
         return [found[zone] for zone in zones]
 
     survivors = len(vms) - max(counts(vms))
