@@ -30,6 +30,8 @@ FIRST_DELAY = timedelta(minutes=1)
 LONGEST_DELAY = timedelta(hours=1)
 HALF_OPEN_TIME = timedelta(hours=1)
 """How long a failure is half-open. By then the creation that tries the size has succeeded or failed, or hangs."""
+REMEMBERED_TIME = timedelta(hours=6)
+"""How long after its delay a failure still counts for the next. With rare passes and many sizes, its turn may come late."""
 EARLY_EVICTION = timedelta(hours=1)
 """A Spot VM that is evicted within this time after its creation counts as a failed creation."""
 _FAULT_DOMAIN = "fd"
@@ -171,7 +173,7 @@ def _key(one: UnavailableOffering) -> tuple[str, ...]:
 def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) -> Memory:
     """Add refusals to the memory. Of two equal ones the later end counts.
 
-    Refusals that are over become half-open, and are forgotten after ``HALF_OPEN_TIME``.
+    Refusals that are over become half-open, and are forgotten after ``REMEMBERED_TIME``.
     """
     latest: dict[tuple[str, ...], UnavailableOffering] = {}
     refusals = (*memory.unavailable, *memory.half_open, *new)
@@ -180,8 +182,7 @@ def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) 
         return memory
     for one in refusals:
         key = _key(one)
-        is_known = one.until + HALF_OPEN_TIME > now
-        if is_known and (key not in latest or latest[key].until < one.until):
+        if _is_remembered(one, now) and (key not in latest or latest[key].until < one.until):
             latest[key] = one
     ordered = [latest[key] for key in sorted(latest)]
     return replace(
@@ -189,6 +190,16 @@ def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) 
         unavailable=tuple(one for one in ordered if one.until > now),
         half_open=tuple(one for one in ordered if one.until <= now),
     )
+
+
+def restricts(one: UnavailableOffering, now: datetime) -> bool:
+    """Whether the delay of a failure or its half-open time still lasts."""
+    return one.until + HALF_OPEN_TIME > now
+
+
+def _is_remembered(one: UnavailableOffering, now: datetime) -> bool:
+    # No running VM ends a series of evictions, so only time can.
+    return restricts(one, now) if one.code == EVICTED else one.until + REMEMBERED_TIME > now
 
 
 def learn_from_failures(memory: Memory, observed: Observed, now: datetime) -> Memory:
@@ -212,11 +223,15 @@ def learn_from_failures(memory: Memory, observed: Observed, now: datetime) -> Me
 
 
 def in_effect(memory: Memory, observed: Observed, now: datetime) -> Memory:
-    """Return the memory with the failures that restrict a plan: without evictions after which a new VM runs."""
+    """Return the memory with the failures that restrict a plan: without old ones, and evictions after which a new VM runs."""
     known = learn_from_failures(memory, observed, now)
     if not known.half_open:
         return known
-    half_open = tuple(one for one in known.half_open if not _is_available_again(one, observed))
+    half_open = tuple(
+        one
+        for one in known.half_open
+        if restricts(one, now) and not _is_available_again(one, observed)
+    )
     return replace(known, half_open=half_open)
 
 
@@ -431,7 +446,7 @@ def full_size(short: str) -> str:
 def decode(value: str | None, now: datetime) -> tuple[UnavailableOffering, ...]:
     """Parse the value of ``encode``, without refusals that are invalid or over."""
     found = (_decode_one(piece) for piece in (value or "").split(",") if piece)
-    return tuple(one for one in found if one is not None and one.until + HALF_OPEN_TIME > now)
+    return tuple(one for one in found if one is not None and _is_remembered(one, now))
 
 
 def _decode_one(piece: str) -> UnavailableOffering | None:

@@ -263,9 +263,10 @@ def _long_without_capacity(observed: Observed, plan: Plan, running: Running) -> 
     recorded = tag_values.read(observed, UNAVAILABLE_SIZES)
     for refusal in unavailable_offerings.decode(recorded, observed.observed_at):
         is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
-        if is_old and unavailable_offerings.is_for_capacity(refusal.code):
+        is_current = unavailable_offerings.restricts(refusal, observed.observed_at)
+        if is_old and is_current and unavailable_offerings.is_for_capacity(refusal.code):
             place = unavailable_offerings.describe(refusal.zone)
-            words = f"no capacity for {refusal.size} in {place}, {refusal.failures} times in a row"
+            words = f"no capacity for {refusal.size}{place}, {refusal.failures} times in a row"
             yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)
             return
 

@@ -228,7 +228,7 @@ def test_refusals_of_different_scope_are_kept() -> None:
         (10 * MINUTE, 20 * MINUTE, 10 * MINUTE),
         (None, 20 * MINUTE, 20 * MINUTE),
         (None, None, 0 * MINUTE),
-        (2 * HOUR, None, None),
+        (7 * HOUR, None, None),
     ],
 )
 def test_refusal_starts_at_failure(
@@ -438,11 +438,21 @@ def test_tag_length_limit(beyond: int, kept: bool) -> None:
 
 
 @pytest.mark.parametrize(("later", "known"), [(timedelta(seconds=-1), True), (0 * MINUTE, False)])
-def test_half_open_time_ends(later: timedelta, known: bool) -> None:
-    """A refusal is forgotten when its half-open time ends, in the tag as in memory."""
-    one, then = unavailable(), NOW + HOUR + HALF_OPEN_TIME + later
+@pytest.mark.parametrize(("code", "kept"), [("Other", 6 * HOUR), ("Evicted", HALF_OPEN_TIME)])
+def test_refusal_is_forgotten(code: str, kept: timedelta, later: timedelta, known: bool) -> None:
+    """A refusal is forgotten six hours after its delay and an eviction one hour after it, in the tag as in memory."""
+    one, then = unavailable(code=code), NOW + HOUR + kept + later
     assert decode(encode(Memory((one,))), then) == ((one,) if known else ())
     assert remember(Memory((one,)), [], then).half_open == ((one,) if known else ())
+
+
+def test_late_failure_continues_the_series() -> None:
+    """A size whose next attempt fails after its half-open time gets the next longer delay, also from a new process."""
+    then = NOW + 2 * HOUR
+    stored = encode(learn(Memory(), a_failure(), NOW))
+    memory = remember(Memory(), decode(stored, then), then)
+    again = a_failure(requested_at=then - MINUTE, failed_at=then)
+    assert [one.failures for one in learn(memory, again, then).unavailable] == [2]
 
 
 def test_unknown_error_is_read() -> None:

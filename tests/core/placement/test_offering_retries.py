@@ -14,8 +14,7 @@ from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan
 from controller.core.model.unavailable_offerings import (
     HALF_OPEN_TIME,
-    decode,
-    encode,
+    in_effect,
     learn_from_failures,
     remember,
 )
@@ -188,12 +187,10 @@ def test_refused_trial_restores_refusal() -> None:
     [(timedelta(0), True), (HALF_OPEN_TIME - MINUTE, True), (HALF_OPEN_TIME, False)],
 )
 def test_half_open_time_ends(ago: timedelta, kept: bool) -> None:
-    """An expired refusal is half-open for 30 minutes, in memory and in the tag, and then forgotten."""
+    """An expired refusal restricts plans for an hour."""
     one = replace(EVERYWHERE, until=NOW - ago)
-    known = remember(Memory(), [one], NOW)
+    known = in_effect(remember(Memory(), [one], NOW), observed(), NOW)
     assert (known.unavailable, known.half_open) == ((), (one,) if kept else ())
-    back = decode(encode(Memory(half_open=(one,))), NOW)
-    assert [found.until for found in back] == ([one.until] if kept else [])
 
 
 def test_condition_reports_trial() -> None:
