@@ -28,6 +28,8 @@ async def read_removals(
     if context.others is None:
         return observation
     removals = await context.others.removals(observation.fleet)
+    if removals == observation.observed.others:
+        return observation
     return replace(observation, observed=replace(observation.observed, others=removals))
 
 
@@ -44,6 +46,8 @@ async def read_same_name(
     if context.others is None or context.others.same_name is None:
         return observation
     found = await context.others.same_name(observation.fleet)
+    if found == observation.observed.same_name:
+        return observation
     return replace(observation, observed=replace(observation.observed, same_name=found))
 
 

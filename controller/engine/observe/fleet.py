@@ -298,12 +298,20 @@ async def observe_each_member(
 ) -> Observed:
     """Read each managed VM by name, because the VM list may lag behind deletions.
 
-    A scale-in planned with VMs that no longer exist would delete too many others. Raises
-    ``ProviderError``.
+    A scale-in planned with VMs that no longer exist would delete too many others. Returns ``observed`` itself if the
+    list was right, so that its plan is not made again. Raises ``ProviderError``.
     """
     names = [member.name for member in observed.owned]
     found = await observe_members(fleet, provider, clock, names=names)
-    return extensions.as_owned_by(fleet, update_members(fleet.ref, observed, found, names))
+    fresh = extensions.as_owned_by(fleet, update_members(fleet.ref, observed, found, names))
+    return observed if _vm_facts(fresh) == _vm_facts(observed) else fresh
+
+
+def _vm_facts(observed: Observed) -> object:
+    """Return what a read of single VMs can change, including the fields that ``==`` of a VM leaves out."""
+    instances = (member.instance for member in observed.members)
+    uncompared = [(vm.unique_id, vm.is_brief, vm.host_name) for vm in instances]
+    return observed.members, observed.locks, uncompared
 
 
 async def observe_members(
