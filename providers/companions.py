@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cache
 from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
 from providers.moved import forward
@@ -29,10 +30,14 @@ GATEWAY_POOLS = "Microsoft.Network/applicationGateways/backendAddressPools"
 
 def is_id_of(kind: str, text: str) -> bool:
     """Whether a text is the ARM id of one resource of this type, and nothing else."""
+    return _id_pattern(kind).fullmatch(text) is not None
+
+
+@cache
+def _id_pattern(kind: str) -> re.Pattern[str]:
     namespace, *types = kind.split("/")
     group = f"/subscriptions/{NAME}/resourceGroups/{NAME}/providers/{re.escape(namespace)}"
-    pattern = group + "".join(f"/{one}/{NAME}" for one in types)
-    return re.fullmatch(pattern, text, re.IGNORECASE) is not None
+    return re.compile(group + "".join(f"/{one}/{NAME}" for one in types), re.IGNORECASE)
 
 
 def parent_of(resource: str) -> str:

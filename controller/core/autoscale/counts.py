@@ -46,11 +46,9 @@ def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
     The last stage, what the cost limits allow, needs the prices and the whole context of a plan: see ``cost/affordable``.
     """
     fleet, entries = share.whole(fleet), read_counts(fleet, observed)
-    if entries or any(pool.in_force for pool in fleet.pools):
-        pools = (
-            replace(pool, in_force=_wanted(fleet, pool, entries.get(pool.name)))
-            for pool in fleet.pools
-        )
+    wanted = {pool.name: _wanted(fleet, pool, entries.get(pool.name)) for pool in fleet.pools}
+    if any(pool.in_force != wanted[pool.name] for pool in fleet.pools):
+        pools = (replace(pool, in_force=wanted[pool.name]) for pool in fleet.pools)
         fleet = replace(fleet, pools=tuple(pools))
     if fleet.migration is None or fleet.absent:
         return fleet
@@ -236,7 +234,10 @@ def _assigned(
 def _count(
     fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
 ) -> Counter[str]:
-    pools = _assigned(fleet, members, stored, observed.observed_at)
+    pools = {one.name: one.pool or "" for one in members}
+    if not set(pools.values()) <= {pool.name for pool in fleet.pools}:
+        assigned = _assigned(fleet, members, stored, observed.observed_at)
+        pools = {name: pool.name for name, pool in assigned.items()}
     replaced = disruption_records.records_by_name(observed).keys() & {
         one.instance.tags.get(tags.REPLACES) for one in members
     }
@@ -246,7 +247,7 @@ def _count(
         last = {old: new for new, old in sorted(named.items())}
         replaced.update(last, (new for new, old in named.items() if old and last[old] != new))
     return Counter(
-        pools[one.name].name for one in members if one.name in pools and one.name not in replaced
+        pools[one.name] for one in members if one.name in pools and one.name not in replaced
     )
 
 

@@ -27,12 +27,7 @@ def members_of(
 ) -> Members:
     """Describe the VMs of a pool. Those in ``starting`` have not served since they were created or started."""
     fleet = context.fleet
-    excused = {*starting, *_in_work(context), *_paired(context), *_in_failed_zone(context)}
-    stuck = [
-        member
-        for member in context.members_of(pool, context.by_phase.active)
-        if _is_down(context, member) and member.name not in excused
-    ]
+    stuck = _stuck(context, pool, starting)
     zones = len(context.topology.eligible)
     in_one_zone = max(context.domains(stuck).values(), default=0)
     is_zone_lost = zones > 1 and 2 * in_one_zone > len(stuck)
@@ -45,7 +40,7 @@ def members_of(
         highest=highest,
         zones=zones,
         lost_with_zone=in_one_zone if is_zone_lost else 0,
-        is_being_replaced=_is_being_replaced(context, pool),
+        is_being_replaced=existing < highest and _is_being_replaced(context, pool),
     )
 
 
@@ -57,6 +52,18 @@ def takes_load(context: PlanningContext, member: Member) -> bool:
     found, serves = context.availability[member.name], context.serving[member.name]
     is_source_broken = found.is_unheard and found.source is not AvailabilitySource.AZURE
     return serves is Answer.YES or (serves is Answer.UNKNOWN and is_source_broken)
+
+
+def _stuck(context: PlanningContext, pool: Pool, starting: Collection[str]) -> list[Member]:
+    """Return the VMs that are down, and for which nothing else makes up."""
+    members = context.members_of(pool, context.by_phase.active)
+    down = [
+        member for member in members if member.name not in starting if _is_down(context, member)
+    ]
+    if not down:
+        return []  # Each sample of a metric comes here, and the selection of work is half a plan.
+    excused = {*_in_work(context), *_paired(context), *_in_failed_zone(context)}
+    return [member for member in down if member.name not in excused]
 
 
 def _is_down(context: PlanningContext, member: Member) -> bool:

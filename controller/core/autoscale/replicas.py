@@ -10,6 +10,7 @@ import hashlib
 import re
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.model import tag_values
@@ -132,6 +133,11 @@ def _startup(startups: Sequence[timedelta]) -> Startup:
 
 def parse_counts(value: str) -> dict[str, PoolCount]:
     """Parse ``evenkeel-replicas``. The keys are digests of pool names."""
+    return dict(_parse(value))
+
+
+@lru_cache(maxsize=64)
+def _parse(value: str) -> Mapping[str, PoolCount]:
     entries = value.split()
     overrides = {one[1]: _override(one) for one in map(_OVERRIDE.fullmatch, entries) if one}
     return {

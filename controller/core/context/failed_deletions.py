@@ -32,7 +32,8 @@ def remember(memory: Memory, observed: Observed, now: datetime) -> Memory:
         for member in observed.members
         if known or member.instance.deletion_failure
     )
-    return replace(memory, failed_deletes=tuple(one for one in found if one is not None))
+    failed = tuple(one for one in found if one is not None)
+    return replace(memory, failed_deletes=failed) if failed or known else memory
 
 
 def blocker(context: PlanningContext, name: str) -> Blocked | None:

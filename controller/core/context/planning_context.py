@@ -382,12 +382,11 @@ def _adopting(fleet: Fleet, observed: Observed, now: datetime) -> tuple[Member, 
 
 
 def _ordered(observed: Observed) -> Observed:
-    locks = observed.locks
-    return replace(
-        observed,
-        members=tuple(sorted(observed.members, key=_NAME)),
-        locks=None if locks is None else tuple(sorted(set(locks), key=str)),
-    )
+    members = tuple(sorted(observed.members, key=_NAME))
+    locks = observed.locks and tuple(sorted(set(observed.locks), key=str))
+    if members == observed.members and locks == observed.locks:
+        return observed  # A copy would lose the cached results.
+    return replace(observed, members=members, locks=locks)
 
 
 def _sort(

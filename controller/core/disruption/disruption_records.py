@@ -244,14 +244,16 @@ def _read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
             tag_values.exact(observed, subject, moment), observed.observed_at
         )
 
-    stored = tuple(
-        replace(
+    def with_known_times(record: DisruptionRecord) -> DisruptionRecord:
+        if not (record.drained_at or record.acted_at):
+            return record
+        return replace(
             record,
             drained_at=known(f"{record.key}@", record.drained_at),
             acted_at=known(f"{record.key}/{record.action}", record.acted_at),
         )
-        for record in parse_records(tag_values.read(observed, LEAVING))
-    )
+
+    stored = tuple(map(with_known_times, parse_records(tag_values.read(observed, LEAVING))))
     lost = (key for key in lost_requests(observed) if all(key != record.key for record in stored))
     drains = (DisruptionRecord(key, Reason.ASKED, waits=True, action=Action.DRAIN) for key in lost)
     return (*stored, *drains)

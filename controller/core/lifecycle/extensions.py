@@ -117,9 +117,10 @@ def as_owned_by(fleet: Fleet, observed: Observed) -> Observed:
     template, the report of another one is left out.
     """
     changed = {
-        member.name: _as_owned(fleet, member)
+        member.name: owned
         for member in observed.members
         if member.instance.extensions and not member.is_normal
+        if (owned := _as_owned(fleet, member)) is not member
     }
     if not changed:
         return observed
@@ -137,6 +138,8 @@ def _as_owned(fleet: Fleet, member: Member) -> Member:
     )
     asks_for_health = any(has_health_extension(pool.template) for pool in pools)
     health = member.instance.health if asks_for_health else Health.UNKNOWN
+    if shown == member.instance.extensions and health is member.instance.health:
+        return member
     return replace(member, instance=replace(member.instance, extensions=shown, health=health))
 
 

@@ -69,7 +69,7 @@ def with_reports(
 ) -> tuple[Observed, Memory]:
     """Give the ``unreported`` VMs that were not ``read`` their last report, and remember the new reports."""
     if not names:
-        return observed, replace(memory, health_reports=())
+        return observed, replace(memory, health_reports=()) if memory.health_reports else memory
     fresh, skipped = set(names).intersection(read), set(names).difference(read)
     kept = [report for report in memory.health_reports if report[0] in skipped]
     health = {name: reported for name, reported, _ in kept}

@@ -43,8 +43,9 @@ def read_list(observed: Observed, name: str, written: Mapping[str, str] | None =
     ``written`` are new values of tags of the scale set, as in a plan.
     """
     value = (written or {}).get(name, tag_values.read(observed, name))
-    known = _named_in(value, name)
-    missing = (entry for key, entry in _from_vms(observed, name).items() if key not in known)
+    from_vms = _from_vms(observed, name)
+    known = _named_in(value, name) if from_vms else set()
+    missing = (entry for key, entry in from_vms.items() if key not in known)
     return " ".join((*value.split(), *missing))
 
 

@@ -43,7 +43,7 @@ def with_baseline(context: PlanningContext, pool: Pool, progress: Progress) -> P
         member.adopted for member in context.members_of(pool, context.by_phase.live)
     )
     if not takes_part:
-        return replace(progress, baseline="")
+        return replace(progress, baseline="") if progress.baseline else progress
     if progress.baseline:
         return progress
     # An edit that comes together with the policy counts, too.

@@ -172,6 +172,7 @@ class Progress:
         return by_failure or self.state is State.ROLLED_BACK
 
 
+@lru_cache(maxsize=256)
 def key_of_pool(name: str) -> str:
     """Identify a pool in ``evenkeel-rollout``."""
     return hashlib.sha256(name.encode()).hexdigest()[:4]

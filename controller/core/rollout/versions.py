@@ -93,6 +93,9 @@ def with_versions(observed: Observed, versions: tuple[PoolVersion, ...]) -> Obse
         return observed
     fingerprints = {one.fingerprint for one in observed.members}
     known = {one: find_template(versions, one) for one in fingerprints}
+    is_assigned = all(one.template is known[one.fingerprint] for one in observed.members)
+    if is_assigned and versions == observed.versions:
+        return observed
     members = tuple(
         one
         if one.template is known[one.fingerprint]
