@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.reasons import Prevented
 from controller.core.model.tags import FLEET, OWNER, RELEASED, SLOT, owner_mark
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
@@ -101,6 +102,7 @@ class People:
             if again and obstacle:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
+            self._allow_zones_of_slots(ref)
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
                 world.events.correct_template(ref)
             elif again and obstacle and obstacle != "ApprovalNeeded":
@@ -123,6 +125,16 @@ class People:
             traits = replace(before.traits, pools=desired.traits.pools)
             corrected = replace(desired, replicas=before.replicas, traits=traits, has_metrics=True)
             self._world.actors.commit_spec(corrected)
+
+    def _allow_zones_of_slots(self, ref: ScaleSetRef) -> None:
+        """Exclude no zone any longer, if the fleet reports that a slot can get no VM."""
+        world, desired = self._world, self._world.desired[ref.name]
+        plans = [report.plan for report in world.controllers.last_reports(ref) if report.plan]
+        reported = [blocked for plan in plans for blocked in plan.blocked]
+        reported += [work.waits for plan in plans for work in plan.disruptions if work.waits]
+        is_unusable = any(blocked.reason is Prevented.SLOT for blocked in reported)
+        if is_unusable and desired.traits.excluded:
+            world.actors.commit_spec(replace(desired, traits=desired.traits.without(["excluded"])))
 
     def _make_room(self, ref: ScaleSetRef) -> None:
         """Remove the limits of a spec, and give each pool so many VMs that it can do without one."""

@@ -16,6 +16,7 @@ from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
+from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.moments import (
@@ -269,7 +270,16 @@ def _is_capped(it: Situation) -> bool:
     return it.fleet.placement.max_per_domain is not None
 
 
+def _has_disk_in_excluded_zone(it: Situation) -> bool:
+    region, slots = it.world.region.world, it.world.checker.slot_parts
+    parts = (part for slot, own in slots.items() if slot[0] == it.fleet.ref.name for part, _ in own)
+    zones = [attachments.stored(region, part.lower()).get("zones") for part in parts]
+    return any([zone] in zones for zone in it.fleet.placement.excluded)
+
+
 def _slot_lacks_successor(it: Situation) -> bool:
+    if it.outdated and _has_disk_in_excluded_zone(it):
+        return True
     quotas = it.world.lasting.quotas
     return it.fleet.identity is not None and any(
         "cores" in quotas or (SCARCE_FAMILY in quotas and version_in(pool).has_scarce_size)
@@ -303,7 +313,8 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "Overshoot": _is_locked,
     "CostLimit": lambda it: it.fleet.limits.max_hourly_cost is not None,
     "OldSet": lambda it: _old_set_is_gone(it) or not it.fleet.replicas,
-    **dict.fromkeys(("UnknownMember", "SlotUnusable", "IdentityMismatch"), _has_strangers),
+    **dict.fromkeys(("UnknownMember", "IdentityMismatch"), _has_strangers),
+    "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
     "OtherController": _has_other_controller,
     "TemplateUnknown": lambda it: it.world.may_lack_templates,
     "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
