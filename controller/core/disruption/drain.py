@@ -14,6 +14,7 @@ from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of
 from controller.core.disruption import drain_hooks
 from controller.core.disruption.hung import failed_before_drain, hung_vms
+from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
@@ -211,10 +212,11 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
         return DrainState(waits, allows=pools.to_change)
     if pools.unread:
         return DrainState(Blocked(Prevented.DRAINING, pools.unread))
-    is_down = any(
+    may_be_down = read_pace(context.observed).may_have_stopped_traffic or any(
         pool.enabled.get(member.name) is False for pool in context.observed.backend_pools.values()
     )
-    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_down else None)
+    is_stuck = pools.refused and may_be_down
+    return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_stuck else None)
 
 
 def _call(

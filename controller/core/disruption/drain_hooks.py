@@ -47,6 +47,14 @@ def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord])
             yield entry if len(entry) < VALUE_LIMIT else hook
 
 
+def may_have_stopped_traffic(context: PlanningContext, records: Iterable[DisruptionRecord]) -> bool:
+    """Whether the drains that a plan leaves may have changed backend pools. A role that can never read these changes none."""
+    pools = context.observed.backend_pools.values()
+    are_read = bool(pools) and not any(pool.error for pool in pools)
+    is_stored = read_pace(context.observed).may_have_stopped_traffic
+    return (are_read or is_stored) and bool(_drained(context, records))
+
+
 def _stored(context: PlanningContext) -> dict[str, set[str]]:
     """Return the keys of the VMs of each hook; none stands for all."""
     entries = (entry.partition(":") for entry in read_pace(context.observed).drain_hooks)

@@ -8,6 +8,7 @@ since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` cou
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
 ``%41:hu2w1`` is like ``?``, for an unhealthy VM that also shows a failed operation or extension.
 The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM. Those with ``@`` are ``drain_hooks``.
+``&`` says that the drains may have changed backend pools.
 """
 
 from __future__ import annotations
@@ -62,6 +63,7 @@ class Pace:
         unhealthy: Takes the place of ``not_serving`` for VMs that are also degraded: that time must not shorten a grace period.
         sender: The process that has last recorded a request for a VM, while any such record exists.
         drain_hooks: The hooks that have drained VMs which are not back in service.
+        may_have_stopped_traffic: The backend pools could be read since the first of these VMs was drained.
     """
 
     periods: _Periods = ()
@@ -75,6 +77,7 @@ class Pace:
     unhealthy: tuple[tuple[int, datetime], ...] = ()
     sender: str = ""
     drain_hooks: tuple[str, ...] = ()
+    may_have_stopped_traffic: bool = False
 
     @property
     def count(self) -> int:
@@ -99,7 +102,8 @@ class Pace:
         sender = [f">{self.sender}"] if self.sender else []
         hooks = (f"@{entry}" for entry in self.drain_hooks)
         times = (*entries, *refusal, *down, *noticed, *zones, *unknown)
-        return " ".join((*times, *closed, *streaks, *sender, *hooks))
+        traffic = ["&"] if self.may_have_stopped_traffic else []
+        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic))
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
@@ -120,8 +124,8 @@ class Pace:
 
 
 def is_dispensable(value: str) -> bool:
-    """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and hooks."""
-    return all(entry.startswith(("~", "=", "#", ">", "@")) for entry in value.split())
+    """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and drains."""
+    return all(entry.startswith(("~", "=", "#", ">", "@", "&")) for entry in value.split())
 
 
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
@@ -158,7 +162,7 @@ def read_pace(observed: Observed) -> Pace:
     sender = next((entry[1] for entry in filter(None, map(_SENDER.fullmatch, entries))), "")
     hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
     times = (periods, refused_at, down, noticed, recovered, unknown)
-    return Pace(*times, closed, streaks, unhealthy, sender, hooks)
+    return Pace(*times, closed, streaks, unhealthy, sender, hooks, "&" in entries)
 
 
 def sender_of(fleet: Fleet) -> str:

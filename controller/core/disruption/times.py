@@ -47,6 +47,7 @@ def new_tag_value(
         streaks=progress.streaks_after(context, causes.all_candidates(context), marked),
         sender=_sender(context, records, before.sender),
         drain_hooks=tuple(drain_hooks.entries_after(context, records)),
+        may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
     )
     scheduled = sum(candidate.is_scheduled for candidate in marked)
     if scheduled and context.fleet.update.per_hour is not None:

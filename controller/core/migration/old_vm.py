@@ -102,7 +102,7 @@ class MarkedVm:
             return Next(
                 self._step(OldVmAction.ALLOW_TRAFFIC, "it is needed again", pools), calls=calls
             )
-        if refused and not all(self.vm.traffic.values()):
+        if refused and (self.state.fleet.drain or not all(self.vm.traffic.values())):
             return self._waits(Prevented.DRAIN_STUCK, refused)
         return Next(calls=calls)
 

@@ -198,6 +198,24 @@ def test_older_role_cannot_stop_traffic(problem: PoolProblem) -> None:
     assert {one.call.member for one in web.hooks.called} == {vm(1), vm(2)}
 
 
+@pytest.mark.parametrize("had_right", [True, False])
+def test_unreadable_pool_undoes_no_drain(*, had_right: bool) -> None:
+    """A drain is undone only when its backend pool can be read again, unless the drain could not read it either."""
+    web = RunningFleet(BUSY, drain=WAIT)
+    forbidden = (PoolFault(PoolProblem.FORBIDDEN),)
+    web.scenario(backend_pools=() if had_right else forbidden)
+    web.edit(replicas=2)
+    web.until(lambda: web.hooks.called)
+    web.scenario(backend_pools=forbidden)
+    web.edit(replicas=3)
+    web.new_process()
+    web.run(3)
+    assert web.stalled == ("DrainStuck" if had_right else None)
+    web.scenario(backend_pools=())
+    web.converge()
+    assert len(web.serving) == 3
+
+
 @pytest.mark.slow
 def test_denied_hour_on_clock_change() -> None:
     """L21: on the night when Berlin's clocks go back, a rollout waits through both of the denied hours."""

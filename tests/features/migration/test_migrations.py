@@ -10,6 +10,7 @@ from controller.core.autoscale.overrides import with_override
 from controller.core.model.autoscale import Override
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.plan import observe_context
+from providers.simulated.world.scenario import PoolFault, PoolProblem
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import NEW, pools, quick
 
@@ -132,6 +133,17 @@ def test_failed_new_vm_undoes_the_drain() -> None:
     fleet.region.make_unhealthy("web-000001")
     fleet.run(15)
     assert (len(fleet.old_serving), fleet.old_names("deallocate")) == (3, [])
+
+
+def test_unreadable_pool_undoes_no_drain() -> None:
+    """An old VM gets its connections back although the backend pool cannot be read when the migration is paused."""
+    fleet = MigratingFleet(1, drain={"timeoutMinutes": 10})
+    fleet.until(lambda: fleet.old_requests)
+    fleet.scenario(backend_pools=(PoolFault(PoolProblem.FORBIDDEN),))
+    fleet.edit(migration="Paused")
+    fleet.run(2)
+    fleet.scenario(backend_pools=())
+    fleet.until(lambda: fleet.old_serving, 15)
 
 
 def test_windows_and_pace() -> None:
