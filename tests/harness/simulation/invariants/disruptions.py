@@ -159,7 +159,8 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     # VMs that are missing for good use up ``maxUnavailable``.
-    least = limits.wanted - max(limits.missing, len(excused) + _early(truth, one))
+    for_good = len(excused) + _lacking_elsewhere(one, pool)
+    least = limits.wanted - max(limits.missing, for_good + _early(truth, one))
     # A person's restart in the same pass has a lower floor, whichever of the two requests is sent first.
     others = filter(None, map(one.moments[0].disruption_records.get, one.taken))
     if any(
@@ -177,6 +178,17 @@ def _not_waited_for(moment: Moment) -> frozenset[str]:
         if (name in moment.disruption_records and moment.disruption_records[name].is_by_person)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and moment.at - vm.created_at > _DAY)
+    )
+
+
+def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
+    """For the fleet (None), count the VMs that other pools lack. They do not keep a VM whose own pool is whole without it."""
+    if pool is not None or len(one.others(one.pool, lambda at: at.serving)) < one.pool.replicas:
+        return 0
+    had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
+    return sum(
+        max(0, other.replicas - sum(pool_of(one.fleet, vm) is other for vm in had.values()))
+        for other in one.fleet.pools
     )
 
 
@@ -199,7 +211,8 @@ def one_victim_for_one_reason(truth: DisruptionChecker, one: Disruption) -> Iter
     for pool in (one.pool, None) if one.action is Action.REPLACE else ():
         limits, left = limits_of(one.fleet, pool), one.others(pool, lambda m: frozenset(m.vms))
         left |= {name for name in one.taken & one.moments[-1].vms.keys() if _stays(truth, name)}
-        least = limits.wanted - max(limits.missing, _early(truth, one))
+        early = _early(truth, one) + _lacking_elsewhere(one, pool)
+        least = limits.wanted - max(limits.missing, early)
         if (
             one.was_healthy
             and len(left) < least
