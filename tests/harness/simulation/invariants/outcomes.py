@@ -277,11 +277,11 @@ def _has_disk_in_excluded_zone(it: Situation) -> bool:
     return any([zone] in zones for zone in it.fleet.placement.excluded)
 
 
-def _slot_lacks_successor(it: Situation) -> bool:
+def _successor_lacks_room(it: Situation) -> bool:
     if it.outdated and _has_disk_in_excluded_zone(it):
         return True
     quotas = it.world.lasting.quotas
-    return it.fleet.identity is not None and any(
+    return any(
         "cores" in quotas or (SCARCE_FAMILY in quotas and version_in(pool).has_scarce_size)
         for pool in it.fleet.pools
         if it.outdated & it.members_of(pool).keys()
@@ -320,7 +320,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
     "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
     "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
-    "RolloutStuck": lambda it: it.had_failures or _slot_lacks_successor(it),
+    "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
     "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
     **dict.fromkeys(
