@@ -70,6 +70,21 @@ def test_late_successor_is_not_relaxed(update: Any, room: int) -> None:
     assert tags.VACATED not in web.tags
 
 
+def test_vacated_place_in_a_full_zone() -> None:
+    """Without a surge, a full zone costs one VM and no more; the fleet says so, and the remedy that it names ends the wait."""
+    web = Web(replicas=6, update=quick(maxUnavailable=1, maxSurge=0))
+    web.fill("1", "2", "3")
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    (full,) = {request.zone for request in web.sent("delete")}
+    web.fill(full)
+    web.run(90)
+    assert (len(web.serving), web.stalled, "placement.exclude" in web.said) == (5, "Promise", True)
+    web.edit(placement={**THREE_ZONES, "exclude": [full]})
+    web.converge()
+    assert web.images == {NEW: 6}
+
+
 def test_slot_returns_to_its_zone() -> None:
     """A slot without disks waits for capacity in its own zone, although its next VM could be created in another."""
     web = Web(identity={"keep": ["address"]}, update=quick())
