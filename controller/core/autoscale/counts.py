@@ -28,6 +28,7 @@ from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import WantedCount
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -115,12 +116,16 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     stored = _entries(fleet, observed, members, text)
     existing = _count(fleet, observed, members, stored)
     if created_at := _newer_than_tags(observed):
+        # The list of warm VMs is as old. Once this pass has written the tags, nothing shows that.
+        existing.update(
+            vm.pool or "" for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING
+        )
         for pool in (one for one in fleet.pools if one.autoscale and one.name in stored):
             entry = stored[pool.name]
             if existing[pool.name] > entry.count and (entry.state.since or now) < created_at:
                 stored[pool.name] = _with_all(entry, existing[pool.name])
-    # If Evenkeel's other tags are there, a missing entry was not lost: the pool has had ``replicas`` so far.
-    for pool in fleet.pools if observed.serials else ():
+    # Without an entry, the pool has had ``replicas`` so far, or rules that are lost with the tags. Both may have wanted all its VMs.
+    for pool in fleet.pools:
         if pool.autoscale and (size := existing[pool.name]):
             known = stored.get(pool.name)
             # The entry of an override for ``replicas`` says so itself.

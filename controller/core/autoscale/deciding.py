@@ -56,6 +56,7 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
     decisions: dict[str, Decision] = {}
     followed: list[Autoscale] = []
     for pool in (one for one in fleet.pools if one.name in entries):
+        entries[pool.name] = _with_last_basis(context, pool, entries[pool.name])
         if pool.autoscale and samples_of is None:
             continue
         entry = _with_last_replicas(context, pool, entries[pool.name])
@@ -75,11 +76,16 @@ def decide_counts(context: PlanningContext, samples_of: SamplesOf | None) -> Dec
         decisions[pool.name] = decision
         # The plan records a lowered maximum when its deletions are approved.
         entries[pool.name] = entry if decision.is_edit else entry.with_state(decision.state)
-    return Decided(
-        counts.tag_value(fleet, observed, entries),
-        replace(remembered, rules=tuple(followed)),
-        decisions,
-    )
+    text = counts.tag_value(fleet, observed, entries)
+    return Decided(text, replace(remembered, rules=tuple(followed), counts=text), decisions)
+
+
+def _with_last_basis(context: PlanningContext, pool: Pool, entry: PoolCount) -> PoolCount:
+    """If the scale set has lost its tags, a process that has seen them knows which rules the count follows."""
+    if context.observed.serials or counts.stored_text(context.observed):
+        return entry
+    last = parse_counts(context.memory.scaling.counts).get(key_of_pool(pool.name))
+    return replace(entry, basis=last.basis) if last and last.basis else entry
 
 
 def _with_last_replicas(context: PlanningContext, pool: Pool, entry: PoolCount) -> PoolCount:

@@ -203,6 +203,7 @@ class ScalingMemory:
         startups: Start-up times that are not stored yet, with the name of the pool.
         forecast: The latest check of the quota for schedules.
         rules: The ``autoscale`` of the pools then, and the earlier ones that their counts still followed.
+        counts: The value of ``evenkeel-replicas`` then.
     """
 
     replicas: tuple[tuple[str, int], ...] = ()
@@ -212,6 +213,7 @@ class ScalingMemory:
     startups: tuple[tuple[str, timedelta], ...] = ()
     forecast: Forecast | None = None
     rules: tuple[Autoscale, ...] = ()
+    counts: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -48,6 +48,29 @@ def test_edit_waits_and_can_be_reverted(edited: dict[str, Any]) -> None:
     assert (web.requests, web.plan.approval) == ([], None)
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_lost_tags_approve_nothing(*, restarts: bool) -> None:
+    """An edit still waits after a tool has removed the tags of the scale set."""
+    web = busy()
+    web.edit(autoscale=LOST_METRICS)
+    web.run(2)
+    web.write_tags({})
+    if restarts:
+        web.new_process()
+    web.run(20)
+    assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_lost_tags_are_no_edit() -> None:
+    """A daemon that has seen the tags follows falling demand without an approval after they are lost."""
+    web = busy()
+    web.needs = 1
+    web.run(2)
+    web.write_tags({})
+    web.until(lambda: web.sent("delete"), 40)
+    assert not any(done.report.plan.approval for done in web.passes)
+
+
 def test_approval_works_once() -> None:
     """After the approval the pool shrinks to the end, and the token does not approve the same edit again."""
     web = busy()
