@@ -153,5 +153,5 @@ def without_successor(context: PlanningContext, member: Member) -> Blocked | Non
     if rule := for_scale_in_of(context, context.by_phase.active):
         survival = rule.promises.survival(context.pools[member.name].name)
         if survival and rule.promises.lacking(rule.without(member).present, survival):
-            return Blocked(Prevented.PROMISE, f"a scale-in comes first, to keep {survival.name}")
+            return Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {survival.name}")
     return None

@@ -40,8 +40,9 @@ _WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 
 def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     """Return the wait that keeps a fleet from its spec, with what is missing; None while it may end by itself."""
-    waits = list(_waits(plan))
-    if not waits or _is_explained(plan):
+    # A scale-in does not wait for the work that a person has to continue.
+    waits = list(_blocked_within(plan) if _is_explained(plan) else _waits(plan))
+    if not waits or plan.awaits_approval:
         return None
     missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
     if _is_in_progress(plan):
@@ -90,7 +91,11 @@ def _waits(plan: Plan) -> Iterator[Blocked]:
         # Expiry and the like can wait for their turn, but no turn ends a wait for a promise.
         if waits and waits.reason in (_WITHIN_FLEET if work.is_outstanding else _FOR_PROMISES):
             yield replace(waits, instance=work.instance)
-    yield from (blocked for blocked in plan.obstacles if blocked.reason in _WITHIN_FLEET)
+    yield from _blocked_within(plan)
+
+
+def _blocked_within(plan: Plan) -> Iterator[Blocked]:
+    return (blocked for blocked in plan.obstacles if blocked.reason in _WITHIN_FLEET)
 
 
 def _is_in_progress(plan: Plan) -> bool:
@@ -139,7 +144,7 @@ def _is_explained(plan: Plan) -> bool:
     """Whether the work has stopped for a reason that is reported already, such as a pause or a drain that is stuck."""
     needs_person = any(work.needs_person and work.is_outstanding for work in plan.disruptions)
     is_queued = any(rollout.state == WAITING for rollout in plan.rollouts)
-    return needs_person or is_queued or plan.awaits_approval or not will_change(plan)
+    return needs_person or is_queued or not will_change(plan)
 
 
 def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
@@ -180,9 +185,13 @@ def _missing_successors(plan: Plan, missing: Sequence[Member]) -> list[str]:
 
 
 def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:
-    """Whether a VM that is not available would be repaired or replaced if other work ended."""
+    """Whether a VM that is not available would be repaired or replaced if other work ended.
+
+    If the quorum keeps the one whose turn it is, it would keep the others too.
+    """
     names = {member.name for member in missing}
-    return any(wait.instance in names and wait.reason is Prevented.BUDGET for wait in _waits(plan))
+    reasons = {wait.reason for wait in _waits(plan) if wait.instance in names}
+    return Prevented.BUDGET in reasons and Prevented.QUORUM not in reasons
 
 
 def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[str]:

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 _PASSING = frozenset(
     {
         Prevented.AVAILABILITY,
+        Prevented.QUORUM,
+        Prevented.PROMISE,
         Prevented.OPEN_SERIAL,
         Prevented.MAX_DELETE,
         Prevented.NOT_ADMITTED,
@@ -36,6 +38,19 @@ _PASSING = frozenset(
     }
 )
 """Obstacles that may end without a person, at an unknown time. ``lasting_waits`` finds those that do not."""
+
+_LACK_OF_ROOM = frozenset(
+    {
+        Prevented.QUOTA,
+        Prevented.SUBNET_FULL,
+        Prevented.NO_NAT_PORT,
+        Prevented.SET_LIMIT,
+        Prevented.DOMAIN_CAP,
+        Prevented.SPREAD,
+        Prevented.COST_LIMIT,
+    }
+)
+"""Obstacles that may end when another VM of the fleet is gone."""
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
@@ -65,11 +80,7 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     """Yield each reason with its message. A cause comes before what follows from it."""
     if plan.approval is not None and plan.awaits_approval:
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
-    # A VM that is drained for its replacement will leave its quota to a successor.
-    frees_quota = any(
-        work.is_in_flight and work.action is Action.REPLACE for work in plan.disruptions
-    )
-    passing = _PASSING | {Prevented.QUOTA} if frees_quota else _PASSING
+    passing = _PASSING | _LACK_OF_ROOM if _may_free_room(plan) else _PASSING
     for blocked in () if plan.steps else plan.obstacles:
         if blocked.until is None and blocked.reason not in passing:
             yield blocked.reason.value, _with_subject(blocked)
@@ -89,6 +100,14 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     if stopped and not (is_changing(plan) and will_change(plan)):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
     yield from _locked_work(plan)
+
+
+def _may_free_room(plan: Plan) -> bool:
+    """Whether a VM is being deleted or drained for that, or a new one is about to serve, so that another may go."""
+    is_starting = any(found.is_starting for found in plan.not_available.values())
+    in_flight = (work for work in plan.disruptions if work.is_in_flight)
+    is_draining = any(work.action is Action.REPLACE for work in in_flight)
+    return bool(plan.deleting or is_draining or plan.creating or is_starting)
 
 
 def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:

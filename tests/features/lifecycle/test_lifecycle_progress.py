@@ -25,7 +25,7 @@ from providers.simulated.world.scenario import (
     TemplateOutcome,
     ZoneOutage,
 )
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -260,14 +260,38 @@ def test_successors_that_fail_after_a_while() -> None:
     assert (len(web.sent("create")), web.stalled) == (4, "NoProgress")
 
 
-def test_drain_that_frees_quota() -> None:
-    """A rollout without quota for a surge is not stalled while it drains the VMs that it deletes first."""
-    web = RunningFleet(update=quick(0), drain={"timeoutMinutes": 5})
+@pytest.mark.parametrize(
+    ("spec", "edit"),
+    [
+        ({"update": quick(0), "drain": {"timeoutMinutes": 5}}, {"image": NEW}),
+        (pools(old=3, new=0), pools(old=1, new=2)),
+        ({"quorum": {}}, {"replicas": 1, "quorum": {"zoneLossSafe": "Warn"}}),
+    ],
+    ids=["rollout", "other pool", "voters"],
+)
+def test_own_changes_stall_nothing(spec: dict[str, Any], edit: dict[str, Any]) -> None:
+    """A change that waits for the quota of a VM that is leaving, or for the deletion of another voter, is not stalled."""
+    web = RunningFleet(**spec)
     web.scenario(default_quota=6)
     web.missing = 1
-    web.edit(image=NEW)
-    web.until(lambda: web.stalled or web.last.converged)
-    assert web.stalled is None
+    web.edit(**edit)
+    while not web.last.converged or not web.requests:
+        web.skip(0.25)
+        web.one_pass()
+        assert (web.stalled, web.minute < 60) == (None, True), web.said
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_stall_names_what_holds_scale_in(is_paused: bool) -> None:
+    """If a scale-in waits for a full zone, the stall names the zone, whether a rollout waits behind it or is paused."""
+    voters = {"replicas": 4, "quorum": {"zoneLossSafe": "Warn"}, "update": quick(maxSurge=2)}
+    web = RunningFleet(placement={"zones": ["1", "2"]}, **voters)
+    web.scenario(capacity=(CapacityLimit(0, zone="3"),))
+    web.edit(image=NEW, replicas=3, quorum={}, placement={"zones": ["1", "2", "3"]})
+    if is_paused:
+        web.command("pause")
+    web.until(lambda: web.plan.lasting_wait, minutes=60)
+    assert "to give zone 3 up" in web.plan.lasting_wait.detail
 
 
 def test_last_vm_is_no_deadlock() -> None:
@@ -304,6 +328,20 @@ def test_circle_of_waits() -> None:
     assert found.reason is Prevented.DEADLOCK
     assert (vm(1) in found.detail, vm(2) in found.detail) == (True, True)
     assert lasting_wait(now + timedelta(hours=1)) is None
+
+
+def test_lost_majority_is_no_deadlock() -> None:
+    """If the quorum keeps one voter that is down, another one that waits for its turn is in no circle."""
+    web = RunningFleet(quorum={})
+    for serial in (1, 2):
+        web.region.make_unhealthy(vm(serial))
+    web.run(30)
+    context = observe_context(web.fleet, web.last.observed, web.memory, web.region.clock.now)
+    kept, queued = Blocked(Prevented.QUORUM, "no majority"), Blocked(Prevented.BUDGET, "full")
+    first = Disruption(vm(1), "", Reason.ASKED, Action.REPLACE, "", Stage.MARKED, kept)
+    second = replace(first, instance=vm(2), stage=Stage.PENDING, waits=queued)
+    found = find_lasting_wait(context, replace(web.plan, disruptions=(first, second)))
+    assert found.reason is Prevented.QUORUM
 
 
 def test_wait_for_a_promise() -> None:
