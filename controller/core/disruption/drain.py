@@ -84,8 +84,8 @@ def draining(
     member = one.member
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
-    if record.is_provisional and context.now > (record.drained_at or context.now):
-        record = replace(record, drained_at=tag_values.next_minute(context.now))
+    if record.is_provisional and record.drained_at and context.now > record.drained_at:
+        record = replace(record, drained_at=_late_start(context, member, record.drained_at))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
         waits = Blocked(Prevented.DRAINING, "new connections are being stopped")
@@ -106,6 +106,14 @@ def draining(
         elif record.sent:
             state = replace(state, waits=None)
     return replace(record, is_provisional=False) if is_known else record, state
+
+
+def _late_start(context: PlanningContext, member: Member, recorded: datetime) -> datetime:
+    """Return the start that the hooks were told, if a pass could not record it; otherwise now. The id of a call ends with it."""
+    calls = (answer.call for answer in context.memory.hook_answers)
+    own = (call for call in calls if (call.member, call.phase) == (member.name, HookPhase.DRAIN))
+    told = filter(None, (tag_values.parse_time(call.id.rpartition("-")[2]) for call in own))
+    return next((start for start in told if start >= recorded), tag_values.next_minute(context.now))
 
 
 def must_be_idle(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:

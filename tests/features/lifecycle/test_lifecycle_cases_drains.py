@@ -15,6 +15,9 @@ from providers.base import TagChange, TrafficChange
 from providers.simulated.region_file import encode
 from providers.simulated.world.scenario import (
     BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
     ForeignEdit,
     ForeignInstance,
     TemplateOutcome,
@@ -227,6 +230,19 @@ def test_late_hook_gets_its_whole_time(pause_seconds: int) -> None:
     first, *_, last = web.hooks.called
     assert (last.at - first.at).total_seconds() >= 60
     assert (len(web.sent("delete")), last.call.id) == (1, first.call.id)
+
+
+def test_failed_writes_begin_no_other_drain() -> None:
+    """While the first call of a hook cannot be recorded, its drain keeps its id, and a probe that it fails does not end the wait."""
+    web = RunningFleet(drain=WAIT)
+    fails_the_probe(web, HookResult.PENDING)
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("drain"))
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=99),))
+    web.run(5)
+    web.scenario(failures=())
+    web.run(5)
+    assert (web.names("delete"), len({called.call.id for called in web.hooks.called})) == ([], 1)
 
 
 def test_scale_in_takes_vm_without_traffic() -> None:
