@@ -99,6 +99,8 @@ class People:
             self._repair_vms(ref)
             if obstacle == "UnknownMember":
                 self._release_strangers(ref)
+            if obstacle == "CannotDeallocate":
+                self._let_adopted_vms_go(ref)
             if again and obstacle:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
@@ -187,6 +189,11 @@ class People:
             if OWNER not in vm.tags and vm.name.lower() not in world.checker.adopted:
                 released = ForeignEdit(0, vm.name, {OWNER: RELEASED})
                 events.apply(world.region.world, released, world.now)
+
+    def _let_adopted_vms_go(self, ref: ScaleSetRef) -> None:
+        """Name the adopted VMs in ``scaleIn.remove``, so that a scale-in which keeps disks may delete them."""
+        desired = self._world.desired[ref.name]
+        self._world.actors.commit_spec(replace(desired, remove=desired.adopt))
 
     def _restore_owners(self) -> None:
         """Restore lost owner tags, and delete copies of VMs that claim a slot."""

@@ -128,6 +128,7 @@ class DesiredFleet:
     traits: Traits = field(default_factory=Traits)
     shares: tuple[int, ...] = ()
     adopt: tuple[str, ...] = ()
+    remove: tuple[str, ...] = ()
     versions: tuple[Version, ...] = (Version(),) * len(_POOLS)
     operations: tuple[tuple[str, str], ...] = ()
     has_renamed_pool: bool = False
@@ -200,7 +201,8 @@ class DesiredFleet:
         if update and traits.slots:
             update = {name: value for name, value in update.items() if name != "maxSurge"}
         return {
-            "scaleIn": scale_in | _given(how=traits.keeps_disks and "Deallocate"),
+            "scaleIn": scale_in
+            | _given(how=traits.keeps_disks and "Deallocate", remove=list(self.remove)),
             "spare": traits.spare_zone and "Zone",
             "update": update,
             "drain": drain,
