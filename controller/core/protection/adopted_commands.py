@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.phrases import some
-from controller.core.rollout import advance
+from controller.core.rollout import advance, members
 from controller.core.rollout.progress import State
 
 if TYPE_CHECKING:
@@ -34,7 +34,12 @@ def left_out(context: PlanningContext, command: str, pools: Collection[str]) -> 
 def rollout_refusal(context: PlanningContext, command: str, pools: Collection[str]) -> str:
     """Say that a command of ``rollout`` for these pools would reach no VM; empty if it would, or if it changes what new VMs get."""
     names, progress = left_out(context, command, pools), advance.advance(context)
-    has_work = any(progress[pool].state in {State.ROLLING, State.ROLLED_BACK} for pool in pools)
+    has_work = any(
+        own.state is State.ROLLED_BACK
+        or (own.state is State.ROLLING and not members.has_no_place(context, pool, own))
+        for pool in context.fleet.pools
+        if pool.name in pools and (own := progress[pool.name])
+    )
     if has_work or not names or len(names) < len(_members(context, pools)):
         return ""
     return f"all its VMs are adopted, and {WHY[command]}"

@@ -10,7 +10,7 @@ from controller.core.model.availability import is_being_stopped
 from controller.core.model.disruptions import Stage
 from controller.core.model.roles import ended_serials
 from controller.core.model.tags import QUARANTINE, WARM
-from controller.core.rollout import advance, steps
+from controller.core.rollout import advance, members, steps
 
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
@@ -90,6 +90,7 @@ def _is_rolling(context: PlanningContext) -> bool:
     is_in_step = any(
         pool.count and steps.present_step(context.fleet, progress)
         for pool, progress in advance.running(context)
+        if not members.has_no_place(context, pool, progress)
     )
     return is_in_step or bool(advance.all_outdated(context))
 

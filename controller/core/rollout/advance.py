@@ -139,8 +139,10 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     progress = steps.after_edit_of_steps(context, pool, progress)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
-        passed = len(context.fleet.update.steps) + 1
-        return replace(steps.done(progress), pause=pause, step=passed, oldest=0, serving_since=None)
+        ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
+        if progress.is_new and not progress.is_followed:
+            return replace(ended, state=State.ROLLING, step=0, is_new=True)
+        return replace(ended, step=len(context.fleet.update.steps) + 1)
     progress = failures.after_template_is_found(context, progress)
     if progress.pause:
         return replace(progress, serving_since=None)
@@ -153,12 +155,11 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a rollout would wait for ever for its first VM, because the pool is full of adopted VMs that stay."""
+    """Whether a rollout has only adopted VMs, which stay. It ends, unless later VMs have to prove its template."""
     if progress.state is not State.ROLLING or (progress.has_failed and progress.has_earlier):
         return False
-    is_full = len(members.active(context, pool)) >= pool.count
     stays = members.are_all_adopted(context, pool) and not members.outdated(context, pool, progress)
-    return is_full and stays
+    return stays and members.has_no_place(context, pool, progress)
 
 
 def _with_image_version(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

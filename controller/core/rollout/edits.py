@@ -82,11 +82,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         undone = replace(started, target=started.good, image=started.good_image, first=first)
         return replace(undone, step=passed, is_new=False)
     is_settled = before.state in {State.IDLE, State.DONE} or not started.is_new
-    if (
-        is_settled
-        and members.active(context, pool)
-        and not members.outdated(context, pool, started)
-    ):
+    has_proof = any(not member.adopted for member in members.active(context, pool))
+    if is_settled and has_proof and not members.outdated(context, pool, started):
         return replace(started, state=State.DONE, step=passed, is_new=False)
     return started
 

@@ -232,10 +232,9 @@ def _with_results(
     results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
     is_settled = all(
         one.state in {State.IDLE, State.DONE}
-        or not (
-            pool.wanted.desired
-            or is_switched_off(context, pool)
-            or wave_turn.is_waiting(context, one)
+        or (
+            members.has_no_place(context, pool, one)
+            and not (is_switched_off(context, pool) or wave_turn.is_waiting(context, one))
         )
         for pool, one in zip(pools, own, strict=True)
     )

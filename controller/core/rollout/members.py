@@ -90,6 +90,15 @@ def are_all_adopted(context: PlanningContext, pool: Pool) -> bool:
     return bool(present) and all(member.adopted for member in present)
 
 
+def has_no_place(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a rollout has to wait for its first VM: the pool wants none, or is full of adopted VMs that stay.
+
+    It is shown as done and holds nothing up, but its template stays unproven.
+    """
+    is_full = are_all_adopted(context, pool) and len(active(context, pool)) >= pool.count
+    return not pool.wanted.desired or (is_full and not outdated(context, pool, progress))
+
+
 def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
     """Return the VMs of a pool that the rollout, or the rollback, changes."""
 

@@ -235,7 +235,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         len(context.fleet.update.steps) + 1,
     )
     is_rollback = progress.state is State.ROLLED_BACK
-    is_empty = not (pool.wanted.desired or outdated)
+    is_empty = not outdated and members.has_no_place(context, pool, progress)
     state = State.DONE if is_empty and progress.state is State.ROLLING else progress.state
     shown = WAITING if progress.waits and not is_empty else word(state)
     scale_set = context.observed.scale_set

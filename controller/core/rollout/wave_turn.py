@@ -15,7 +15,7 @@ from controller.core.model import tag_values
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import WAVE
 from controller.core.protection import suspension
-from controller.core.rollout import image_history
+from controller.core.rollout import image_history, members
 from controller.core.rollout.progress import State, read_progress
 from controller.core.rollout.wave_record import Record, Status, parse_record
 from controller.core.scaling.kept_workers import is_switched_off
@@ -168,8 +168,8 @@ def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, P
     is_rolling = any(
         one.state is State.ROLLING and not one.has_failed
         for pool in context.fleet.pools
-        if pool.wanted.desired or is_switched_off(context, pool)
         if pool.name not in turn.waiting and (one := progress.get(pool.name))
+        if is_switched_off(context, pool) or not members.has_no_place(context, pool, one)
     )
     status = Status.ROLLING if is_rolling else Status.DONE
     if turn.waiting:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool
 
 _FAILED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
@@ -89,8 +90,9 @@ def broken_since(context: PlanningContext, pool: Pool, member: Member) -> dateti
 
 def is_rolling(context: PlanningContext, pool: Pool) -> bool:
     """Whether a rollout or rollback still changes the VMs of a pool, so that a warm VM could soon be outdated."""
-    return not _is_empty(context, pool) and any(
+    return any(
         one.name == pool.name
+        and not _is_empty(context, pool, progress)
         and (progress.state is State.ROLLING or members.outdated(context, one, progress))
         for one, progress in advance.running(context)
     )
@@ -101,10 +103,11 @@ def waits_for_rollout(context: PlanningContext) -> bool:
     return any(is_rolling(context, pool) for pool in context.fleet.pools)
 
 
-def _is_empty(context: PlanningContext, pool: Pool) -> bool:
+def _is_empty(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
     source = context.decisions.sources.get(pool.name)
-    if pool.count or source is None or source.allowed is not None:
+    has_place = pool.count and not members.has_no_place(context, pool, progress)
+    if has_place or source is None or source.allowed is not None:
         return False
     warm = (one for one in context.observed.warm if context.pool_of(one) is pool)
     return not any(is_kept(context, one) for one in warm)

@@ -169,6 +169,17 @@ def test_no_rollback_to_unused_template() -> None:
     assert (web.images, "RolledBack" in web.states) == ({NEW: 3}, False)
 
 
+def test_untried_edit_is_not_proven() -> None:
+    """An edit that reaches no VM, because all are adopted and stay, is still rolled back when later VMs fail with it."""
+    web = adopted()
+    web.region.add(BadTemplate(image=BROKEN))
+    web.edit(BROKEN)
+    web.run(3)
+    assert web.rollout.state == "Done"
+    web.edit(replicas=5)
+    web.settle("RolledBack")
+
+
 def test_rollback_keeps_adopted_vms() -> None:
     """A rollback to a template that a VM has proven replaces no adopted VM, although they differ from it."""
     web = adopted([image("0.9.0")] * 3)
