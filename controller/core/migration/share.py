@@ -123,6 +123,9 @@ def _total(state: State, observed: Observed, existing: int) -> int:
         )
         # If an old VM is worth several new ones, that many are added, whatever the surge.
         needed = max(state.new_needed(on) + surge, state.new_needed(on - 1) - missing)
+        if on == 1:
+            # The last old VM stays until a new one serves, whatever may be missing.
+            needed = max(needed, 1)
     return max(existing, needed)
 
 

@@ -53,6 +53,14 @@ def test_no_replicas_take_no_old_vm(*, has_begun: bool) -> None:
     assert "the fleet has no replicas" in fleet.said
 
 
+def test_only_old_vm_gets_a_successor() -> None:
+    """The last old VM stays until a new one serves, so that one is created although the spec allows no surge."""
+    fleet = MigratingFleet(1, update={"maxSurge": 0, "maxUnavailable": 1})
+    fleet.least = 1
+    fleet.converge(30)
+    assert (len(fleet.serving), len(fleet.old_serving)) == (1, 0)
+
+
 def test_failed_vm_may_serve() -> None:
     """An old VM with a failed extension may serve, so an unhealthy one goes before it, and the guard has no objection."""
     fleet = MigratingFleet(through_sdk=True)
