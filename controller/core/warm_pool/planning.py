@@ -73,7 +73,7 @@ def _describe(warm_draft: WarmPoolDraft, pool: Pool, members: Sequence[Member]) 
         if stage in stages
     )
     if broken := [one.name for one in members if one.name in warm_draft.broken]:
-        yield f"new VMs that do not serve are still running: {', '.join(broken)}"
+        yield f"new VMs that do not serve are still billed: {', '.join(broken)}"
     if wanted < counts.warm_members(pool):
         yield "maxReplicas leaves no room for more"
     elif len(members) < wanted and not warm_draft.room:

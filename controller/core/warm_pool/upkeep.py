@@ -133,16 +133,16 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
     broken_since = fitness.broken_since(context, pool, member)
     retry_at = broken_since + _NEXT_ATTEMPT if broken_since else None
     is_given_up = retry_at is not None and retry_at <= context.now
-    is_available = availability_of(context, pool, member).is_available
+    availability = availability_of(context, pool, member)
     if has_failed or is_given_up or fitness.must_keep_running(context, member):
         warm_draft.release(member)
     elif retry_at:
         warm_draft.broken.add(member.name)
-        detail = "it was created for the warm pool, but does not serve; check the template"
+        detail = f"it was created for the warm pool, but does not serve: {availability.cause}"
         warm_draft.draft.blocked.append(
             Blocked(Prevented.NOT_SERVING, detail, member.name, retry_at, optional=True)
         )
-    elif not is_available or first_boot_ends(context, pool, member):
+    elif not availability.is_available or first_boot_ends(context, pool, member):
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )

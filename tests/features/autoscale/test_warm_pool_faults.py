@@ -71,7 +71,7 @@ def test_stopped_member_is_not_recovered(lost: str) -> None:
 
 
 def test_bad_template_is_reported() -> None:
-    """New warm VMs that never serve are reported, no scale-out takes them, and they are tried again only after hours."""
+    """New warm VMs that never serve are reported with the cause, no scale-out takes them, and they are tried again only after hours."""
     web = ScalingFleet(3, autoscale=rules())
     web.region.add(BadTemplate(image=NEW))
     web.edit(image=NEW)
@@ -83,7 +83,12 @@ def test_bad_template_is_reported() -> None:
         {"NotServing"},
         True,
     )
-    assert f"do not serve are still running: {vm(6)}, {vm(7)}" in web.said
+    assert f"do not serve are still billed: {vm(6)}, {vm(7)}" in web.said
+    web.by_hand(vm(6), PowerOperation.POWER_OFF)
+    web.run(5)
+    causes = {one.instance: one.detail.partition(": ")[2] for one in web.plan.blocked}
+    assert "stopped" in causes[vm(6)]
+    assert "unhealthy" in causes[vm(7)]
     web.skip(6 * 60)
     web.until(lambda: len(web.sent("create")) == 4, minutes=10)
 
