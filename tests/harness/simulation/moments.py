@@ -66,6 +66,12 @@ class Moment:
         """The VMs that take a place in their pool."""
         return {name: vm for name, vm in self.vms.items() if name not in self.roles}
 
+    @property
+    def new_warm(self) -> dict[str, InstanceRecord]:
+        """The VMs that were created for a warm pool, and have not been deallocated for it yet."""
+        new = (name for name, role in self.roles.items() if "n" in role and "@" not in role)
+        return {name: self.vms[name] for name in new}
+
     def is_set_aside(self, name: str) -> bool:
         """Whether a VM has a role, and is no member that is only on its way to it."""
         return name in self.roles and not {"-", "?"}.intersection(self.roles[name])

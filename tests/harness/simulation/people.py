@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from providers.base import ScaleSetRef
+    from providers.simulated.world.records import InstanceRecord
+    from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.spec_text import DesiredFleet
     from tests.harness.simulation.world import World
 
@@ -83,9 +85,18 @@ class People:
 
     @property
     def have_work(self) -> bool:
-        """Whether something is left that could make a fleet change later: a lasting condition, or a bad template."""
+        """Whether something is left that could make a fleet change later: a lasting condition, a bad template, a broken warm VM."""
         world = self._world
-        return world.lasting.are_in_force or any(map(self._has_bad_template, world.refs))
+        return world.lasting.are_in_force or any(
+            self._has_bad_template(ref) or self.broken_new_warm(world.checker.moment(ref))
+            for ref in world.refs
+        )
+
+    def broken_new_warm(self, now: Moment) -> dict[str, InstanceRecord]:
+        """Return the new VMs of a warm pool that do not work after a change by people."""
+        was_changed = self._world.checker.has_foreign_change
+        broken = now.new_warm.keys() - now.healthy
+        return {name: now.vms[name] for name in sorted(broken) if was_changed(name)}
 
     def remove_obstacles(self, obstacles: Mapping[str, str], *, again: bool) -> None:
         """End all that can stop a fleet. If one has stopped ``again``, its spec gets more room too."""
@@ -159,7 +170,8 @@ class People:
     def _repair_vms(self, ref: ScaleSetRef) -> None:
         """Start and repair VMs. Evenkeel does that only with ``repair``, and never for one that a person has stopped."""
         world, region = self._world, self._world.region.world
-        for vm in world.checker.moment(ref).members.values():
+        now = world.checker.moment(ref)
+        for vm in (now.members | self.broken_new_warm(now)).values():
             repaired = replace(vm, problem=None, health=Health.HEALTHY)
             if vm.life.phase in _OFF:
                 world.checker.by_people.add(vm.name.lower())

@@ -96,12 +96,11 @@ class Situation:
 
     @cached_property
     def broken_warm(self) -> set[str]:
-        """The new VMs of a warm pool that cannot work, for a lasting condition or a bad template. The next attempt comes hours later."""
-        lasting, now, fails = self.world.lasting, self.now, self.world.events.outcomes_of
-        new = (now.vms[name] for name, role in now.roles.items() if "n" in role and "@" not in role)
-        return {
+        """The new VMs of a warm pool that a lasting condition, a bad template or a person keeps from working, for hours."""
+        lasting, fails = self.world.lasting, self.world.events.outcomes_of
+        return self.world.people.broken_new_warm(self.now).keys() | {
             vm.name
-            for vm in new
+            for vm in self.now.new_warm.values()
             if vm.name in lasting.dead or lasting.is_silent(vm) or fails(version_of(vm))
         }
 
