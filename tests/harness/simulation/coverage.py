@@ -82,7 +82,7 @@ EXPECTED = frozenset(
         *("traffic restored", "calm checked", "promises checked", "single pass"),
         "approval awaited",
         "overshoot frozen",
-        "fault domain full",
+        *("fault domain full", "count raised", "count limited"),
         "one-shot",
         "specs reverted",
         "torn trail",

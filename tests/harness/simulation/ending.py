@@ -11,7 +11,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.invariants import authorization, convergence, outcomes
+from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
 
 if TYPE_CHECKING:
@@ -116,6 +116,7 @@ class Ending:
         # A plan that was made while the windows were closed may not show all work.
         opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
         since = max(self.changed_at[ref.name] - _CHECK_SECONDS, self.began, opens)
+        since = max(since, counts.last_change(world))
         reports = self._reports(ref, max(since, world.last_late_arrival))
         if not reports or any(outcomes.inexcusable(it)):
             return None

@@ -181,6 +181,7 @@ def _counts(pool: Pool, moments: Sequence[Moment]) -> list[int]:
     for moment in moments:
         count = recorded_count(pool, moment)
         limits = [rules.min_replicas, rules.max_replicas]
+        limits[0] *= not rules.off_hours
         counts += limits if count is None else [count, sorted([count, *limits])[1]]
     return counts
 

@@ -243,7 +243,15 @@ class DesiredFleet:
         }
 
     def _autoscale(self, replicas: int) -> Block:
+        raised, off, schedules = self.traits.schedule, self.traits.off_hours, []
+        if raised:
+            schedules.append(
+                {"name": "rush", "minReplicas": replicas + 2} | _period(raised, "readyAt")
+            )
+        if off:
+            schedules.append({"name": "night", "running": off["running"]} | _period(off, "from"))
         return _given(
+            schedules=schedules,
             minReplicas=min(replicas, 2),
             maxReplicas=replicas + HEADROOM,
             metrics=self.has_metrics and [{"name": "load", "targetPerMember": LOAD_PER_VM}],
@@ -268,6 +276,16 @@ class DesiredFleet:
             "health": {"protocol": "tcp", "port": 80},
             "userData": {"inline": version.user_data},
         }
+
+
+def _period(minutes: Block, start: str) -> Block:
+    """Return the times of a schedule. Runs start on a Saturday, at 13:00 in Berlin."""
+    times = {
+        start: f"13:{minutes['from']:02}",
+        "until": f"13:{minutes['until'] or minutes['from']:02}",
+    }
+    days = ["Sat"] if minutes["until"] else ["Sat", "Sun", "Mon", "Tue", "Wed", "Thu"]
+    return times | {"days": days, "timeZone": "Europe/Berlin"}
 
 
 def _given(**fields: Any) -> Block:

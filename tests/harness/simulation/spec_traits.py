@@ -27,6 +27,8 @@ class Traits:
         cost: The VMs that ``maxHourlyCost`` allows beyond the wanted ones; it may be negative.
         waves: The second fleet is in a later wave than the first.
         fault_domains: The value of ``faultDomains``, in place of zones.
+        schedule: From and until which minute of the run a schedule raises the minimum. Until 0: for days.
+        off_hours: The same for a schedule that limits the count, and its ``running``.
     """
 
     quorum: str = ""
@@ -57,6 +59,8 @@ class Traits:
     cost: int | None = None
     waves: bool = False
     fault_domains: int | str = 0
+    schedule: Block | None = None
+    off_hours: Block | None = None
 
     @property
     def names(self) -> list[str]:
@@ -144,6 +148,20 @@ def _repair(rng: random.Random, _size: int) -> Block:
     return {"graceMinutes": 1} | ({"actions": rng.choice(actions)} if rng.random() < 0.8 else {})
 
 
+def _schedule(rng: random.Random, _size: int) -> Block:
+    start = rng.choice([8, 12, 16])
+    return {"from": start, "until": rng.choice([0, start + 4, start + 10])}
+
+
+def _off_hours(rng: random.Random, _size: int) -> Block:
+    """VMs are not deallocated for less than half an hour."""
+    return {
+        "from": rng.choice([6, 8, 12]),
+        "until": rng.choice([0, 55]),
+        "running": rng.randrange(2),
+    }
+
+
 def _on(_rng: random.Random, _size: int) -> bool:
     return True
 
@@ -179,6 +197,8 @@ _DRAWN_TOGETHER = {
 }
 _DRAWN_APART = {
     "fault_domains": Feature(0.1, _one_of(2, 3, 3, 3, "max")),
+    "schedule": Feature(0.05, _schedule, ("autoscale",)),
+    "off_hours": Feature(0.05, _off_hours, ("keeps_disks",)),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

@@ -11,6 +11,7 @@ from controller.spec.values import Action
 from providers.base import InstanceRequest
 from providers.migration import OldVmAction, OldVmChange
 from providers.simulated.world import attachments
+from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
     SPOT_PRICE,
     least_cost,
@@ -200,5 +201,6 @@ CHECKS = (
     ("I42", cost_limit_is_kept),
     ("I43", waves_keep_their_order),
     ("I9", large_edits_are_approved),
+    ("I45", count_keeps_its_bounds),
 )
 """Each gets the change, its spec, and the true states at the observations of its pass and now."""

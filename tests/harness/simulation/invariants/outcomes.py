@@ -19,6 +19,7 @@ from controller.spec.values import Action
 from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
+from tests.harness.simulation.invariants.counts import wrong_count
 from tests.harness.simulation.moments import (
     domain_of,
     least_cost,
@@ -156,7 +157,7 @@ def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
 
 
 def differences(it: Situation) -> Iterator[tuple[str, str]]:
-    """I20, I31, I35: each pool has its VMs, which serve and run the template of the spec, and all work has ended."""
+    """I20, I31, I35, I45: each pool has its VMs, which serve and run the template of the spec, and all work has ended."""
     now, fleet = it.now, it.fleet
     for name in sorted(now.members.keys() - now.proven):
         yield "I20", f"{name} does not serve: {now.vms[name].life.phase}"
@@ -169,7 +170,8 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         if not fewest <= len(members := it.members_of(pool)) <= most:
             yield "I20", f"pool {pool.name!r} wants {fewest} to {most} and has {sorted(members)}"
         yield from (("I35", words) for words in _unfinished_rollout(it, pool))
-        yield from (("I20", words) for words in _unfinished_scaling(it, pool))
+        yield from (("I45", words) for words in wrong_count(it.world, fleet, pool, now))
+        yield from (("I20", words) for words in _unfinished_warm_pool(it, pool))
     if fleet.operations and _has_unfinished_operation(now):
         yield "I20", "the operations are not complete"
     if fleet.migration and now.old_vms:
@@ -230,16 +232,10 @@ def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
         yield f"the rollout has not ended: {progress.text}"
 
 
-def _unfinished_scaling(it: Situation, pool: Pool) -> Iterator[str]:
+def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
     rules, count = pool.autoscale, recorded_count(pool, it.now)
     if rules is None:
         return
-    has_daemon = bool(it.world.options.controllers and rules.metrics)
-    need = it.world.workload.need(it.fleet.ref, pool.name) if has_daemon else 0
-    # The autoscaler tolerates a tenth above its target.
-    least = max(rules.min_replicas, min(need - need // 10, rules.max_replicas))
-    if count is not None and not least <= count <= rules.max_replicas:
-        yield f"pool {pool.name!r} has the count {count}, and its load needs {need}"
     warm = [
         vm
         for name, vm in it.now.vms.items()
