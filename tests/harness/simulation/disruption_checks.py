@@ -94,7 +94,7 @@ class DisruptionChecker(InvariantChecker):
         began_to_work: When each VM that has worked at some time was created.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
-        most_billed: The most VMs that each fleet has had. A lost one is replaced also above a cost limit.
+        most_billed: The most VMs that each fleet has had or begun to create. A lost one is replaced also above a cost limit.
     """
 
     replacements = REPLACED | _BESIDE_POOL
@@ -258,7 +258,8 @@ class DisruptionChecker(InvariantChecker):
         if this is None or this.is_over:
             this = self._passes[process, ref.name] = _Pass()
         this.moments.append(moment)
-        self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
+        billed = max(len(moment.vms), moment.granted)
+        self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), billed)
         self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}

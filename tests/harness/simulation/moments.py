@@ -72,6 +72,11 @@ class Moment:
         new = (name for name, role in self.roles.items() if "n" in role and "@" not in role)
         return {name: self.vms[name] for name in new}
 
+    @property
+    def granted(self) -> int:
+        """How many VMs earlier passes have recorded as allowed by a cost limit, which they do before they request them."""
+        return sum(map(int, re.findall(r"=(\d+)", tag_values.joined(self.set_tags, tags.COST))))
+
     def is_set_aside(self, name: str) -> bool:
         """Whether a VM has a role, and is no member that is only on its way to it."""
         return name in self.roles and not {"-", "?"}.intersection(self.roles[name])
