@@ -27,6 +27,8 @@ def json_text(document: Json) -> str:
     compact = json.dumps(document, ensure_ascii=False, allow_nan=False)
     indented = msgspec.json.format(compact.encode(errors="surrogatepass"))
     text = indented.decode(errors="surrogatepass")
+    if text.isascii() and "\x7f" not in text:
+        return text + "\n"
     # JSON permits these control characters in strings, but terminals obey some of them.
     return re.sub("[\x7f-\x9f]", lambda found: f"\\u{ord(found[0]):04x}", text) + "\n"
 

@@ -39,6 +39,8 @@ def remember(memory: Memory, observed: Observed, now: datetime) -> Memory:
         for member in observed.members
         if not member.is_normal and member.instance.provisioning_state is ProvisioningState.DELETING
     )
+    if not (names or known or memory.unanswered_deletes):
+        return memory
     return replace(
         memory,
         deleting_since=tuple((name, known.get(name, now)) for name in names),

@@ -84,7 +84,7 @@ def after_pass(
         # Without the numbers, each pass would take the records for lost as well.
         current = Serials(plan.reservation.next, plan.reservation.next)
         written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
-    seen = replace(observed, serials=current)
+    seen = observed if observed.serials == current else replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
         written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
     written = _finished(_with_expired_entries(written, found, now), plan)

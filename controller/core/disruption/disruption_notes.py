@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -15,7 +14,7 @@ from controller.core.model.phrases import counted, some, time_of_day
 from controller.core.model.reasons import REPAIRS, REPLACEMENTS, Prevented, Reason
 from controller.core.model.topology import read_topology
 from controller.core.placement import spread
-from controller.core.protection.data_disks import data_disks_deleted_with
+from controller.core.protection.data_disks import data_disks_deleted_in, data_disks_deleted_with
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -185,7 +184,7 @@ def _disks_of(context: PlanningContext, member: Member) -> tuple[str, ...]:
     found, pool = data_disks_deleted_with(member.instance), context.pools.get(member.name)
     template = member.template or (pool.template if pool else None)
     if found is None and template:
-        found = data_disks_deleted_with(replace(member.instance, document=template.document))
+        found = data_disks_deleted_in(template.document)
     return tuple(one.replace("{name}", member.name) for one in found or ())
 
 

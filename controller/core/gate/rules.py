@@ -10,6 +10,7 @@ Whether work on a VM is due at all is decided before: by ``disruption/causes.py`
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import cache
 from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
@@ -41,10 +42,16 @@ class Rule:
 
 def refusal(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """Return the first objection to a proposal; None if its VM may be taken out of service."""
-    for rule in RULES:
-        if rule.kinds & proposal.kind and (objection := rule.objection(ledger, proposal)):
+    for rule in rules_for(proposal.kind):
+        if objection := rule.objection(ledger, proposal):
             return objection
     return None
+
+
+@cache
+def rules_for(kind: Kind) -> tuple[Rule, ...]:
+    """Return the rows of ``RULES`` that judge a kind of proposal."""
+    return tuple(rule for rule in RULES if rule.kinds & kind)
 
 
 def _protected(ledger: Ledger, proposal: Proposal) -> Blocked | None:

@@ -190,6 +190,8 @@ def note_answers(memory: Memory, reserved: Iterable[str], unanswered: Collection
     request may still arrive, so it no longer matters that an earlier VM had its name.
     """
     known = dict.fromkeys((*memory.answered_creates, *reserved))
+    if not known and not unanswered:
+        return memory
     return replace(
         memory,
         answered_creates=tuple(name for name in known if name not in unanswered),

@@ -8,14 +8,17 @@ from providers.documents import mapping_in, mappings_in
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet
-    from providers.base import Instance
+    from providers.base import Document, Instance
 
 
 def data_disks_deleted_with(instance: Instance) -> tuple[str, ...] | None:
     """Return the names of the data disks that Azure deletes together with a VM; None if its disks are unknown."""
-    if instance.document is None:
-        return None
-    disks = mappings_in(mapping_in(instance.document, "storageProfile"), "dataDisks")
+    return None if instance.document is None else data_disks_deleted_in(instance.document)
+
+
+def data_disks_deleted_in(document: Document) -> tuple[str, ...]:
+    """Return the names of the data disks with the delete option in the properties of a VM, or in a template."""
+    disks = mappings_in(mapping_in(document, "storageProfile"), "dataDisks")
     deleted = (disk for disk in disks if disk.get("deleteOption") == "Delete")
     return tuple(str(disk.get("name") or f"LUN {disk.get('lun')}") for disk in deleted)
 

@@ -38,7 +38,9 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     error = (
         memory.store_error if memory.store_error and versions.lacks_version(observed, known) else ""
     )
-    observed = replace(versions.with_versions(observed, known), versions_error=error)
+    observed = versions.with_versions(observed, known)
+    if error != observed.versions_error:
+        observed = replace(observed, versions_error=error)
     memory = replace(memory, versions=versions.still_needed(fleet, observed))
     return replace(observation, observed=observed, memory=memory)
 

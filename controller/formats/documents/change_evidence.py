@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping
 from datetime import datetime
+from functools import cache
 from typing import TYPE_CHECKING
 
 from controller.formats.bundle import bundle_files
@@ -52,6 +53,10 @@ def change_bundle(
 
 
 def _plain(value: object) -> Json:
+    if value is None or isinstance(value, bool | int | float):
+        return value
+    if isinstance(value, str):
+        return str(value)
     if dataclasses.is_dataclass(value):
         fields = {
             _camel_case(one.name): getattr(value, one.name) for one in dataclasses.fields(value)
@@ -66,8 +71,6 @@ def _plain(value: object) -> Json:
         return sorted(map(str, value))
     if isinstance(value, list | tuple):
         return [_plain(part) for part in value]
-    if value is None or isinstance(value, bool | int | float):
-        return value
     return time_text(value) if isinstance(value, datetime) else str(value)
 
 
@@ -83,6 +86,7 @@ def _count_keys(pool: Pool) -> dict[str, int | None]:
     }
 
 
+@cache
 def _camel_case(name: str) -> str:
     first, *others = name.split("_")
     return first + "".join(one.capitalize() for one in others)

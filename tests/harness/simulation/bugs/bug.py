@@ -127,7 +127,8 @@ def in_phases(original: Callable[..., None], replacement: Callable[..., None]) -
 def without_rules(*objections: Callable[..., object]) -> Patch:
     """Return the patch that removes rules from the gate."""
     assert set(objections) <= {rule.objection for rule in rules.RULES}
-    return rules, "RULES", tuple(rule for rule in rules.RULES if rule.objection not in objections)
+    kept = [rule for rule in rules.RULES if rule.objection not in objections]
+    return rules, "rules_for", lambda kind: [rule for rule in kept if rule.kinds & kind]
 
 
 @contextmanager
