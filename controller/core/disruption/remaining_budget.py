@@ -114,7 +114,8 @@ class RemainingBudget:
         self._left: Counter[str | None] = Counter(
             {one.name: budget_of(fleet, one).total for one in fleet.pools}
         )
-        self._left[None] = fleet_budget(fleet).total
+        self._of_fleet = fleet_budget(fleet)
+        self._left[None] = self._of_fleet.total
         # VMs that are down have as many places of their own, so that they never wait for work that waits for them.
         self._left_for_down = self._left.copy()
         self._closed: Counter[str | None] = Counter()
@@ -191,8 +192,7 @@ class RemainingBudget:
         """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""
         if self._substitutes[pool] or not needs_substitute(self._context, one.reason, one.action):
             return False
-        budget = fleet_budget(self._context.fleet)
-        return not budget.missing and self._substitutes.total() >= budget.surge
+        return not self._of_fleet.missing and self._substitutes.total() >= self._of_fleet.surge
 
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:
         context = self._context
@@ -211,7 +211,7 @@ class RemainingBudget:
             len(before.text) + 1 if before else 0
         )
         # The parts of ``evenkeel-leaving`` have some room to spare, so that one VM can always begin.
-        if length > self._characters and self._left[None] < fleet_budget(context.fleet).total:
+        if length > self._characters and self._left[None] < self._of_fleet.total:
             return _NO_ROOM
         if limited := self._per_hour(one):
             return limited
