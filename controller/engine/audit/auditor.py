@@ -24,7 +24,6 @@ from controller.engine.audit.evidence_store import EvidenceStore
 from controller.engine.audit.known_store import KnownStore
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.reports import with_known
-from controller.engine.audit.spec_edits import last_edit
 from controller.engine.audit.trail import TrailError
 from controller.engine.audit.trail_search import search_trail
 from controller.engine.execute.outcome import Verb
@@ -281,7 +280,7 @@ class Auditor:
         revision = self.revision or fleet.revision
         cached = self._edits.get(_key(fleet))
         if cached is None or cached[0] != revision:
-            search = partial(last_edit, fleet.source, revision, fleet.name)
+            search = partial(self.host.last_edit, fleet.source, revision, fleet.name)
             cached = self._edits[_key(fleet)] = (revision, await self.host.run_in_thread(search))
         if counts := count_reasons(fleet, observed, plan, planned.decisions):
             found["counts"] = [{"why": why} for why in counts]

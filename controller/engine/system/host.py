@@ -1,4 +1,4 @@
-"""Services of the host that a simulation replaces: blocking calls, file notifications, disk space."""
+"""Services of the host that a simulation replaces: blocking calls, file notifications, disk space, git."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import os
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
+from controller.engine.audit.spec_edits import last_edit
 from controller.sources.threads import run_in_thread
 
 if TYPE_CHECKING:
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
     from controller.sources.base import Watched
     from controller.sources.threads import ThreadRunner
+    from providers.base import Document
 
 
 class FileWatcher(Protocol):
@@ -48,12 +50,14 @@ class Host:
 
     ``run_until_done`` runs calls that must finish before the process ends. ``watch`` creates a
     watcher for the paths that its first argument returns, which calls the second after a change.
+    ``last_edit`` asks git who has changed a spec.
     """
 
     run_in_thread: ThreadRunner = run_in_thread
     run_until_done: ThreadRunner = asyncio.to_thread
     watch: Callable[[Callable[[], Watched], Callable[[], None]], FileWatcher] = _watch
     free_bytes: Callable[[Path], int] = free_bytes
+    last_edit: Callable[[str, str, str], Document] = last_edit
 
 
 HOST = Host()

@@ -314,6 +314,11 @@ class Controllers:
             run_until_done=run_in_thread,
             watch=lambda _, on_hint: SimulatedWatcher(self, on_hint),
             free_bytes=machine.free_bytes,
+            # The commits exist only in memory, so the real git would search the checkout in vain.
+            last_edit=lambda source, _revision, _fleet: {
+                "file": source.rpartition(":")[0],
+                "unknown": "no commit contains the file",
+            },
         )
 
     # ---- commands
