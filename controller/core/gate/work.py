@@ -123,7 +123,10 @@ def _count(context: PlanningContext, names: Collection[str]) -> Counter[tuple[st
 def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:
     """Whether nothing will bring back a VM that is not available, so that no other work waits for it."""
     candidate = find_candidates(context).get(member.name)
-    if member.name in context.decisions.replacing:
+    # A substitute is not one of the wanted VMs, so the floor is no lower without it, even if a person has stopped it.
+    if not context.decisions.replacing.keys().isdisjoint(
+        {member.name, member.instance.tags.get(REPLACES)}
+    ):
         return False
     has_record = member.name in context.disruption_records
     if not has_record and member.name in without_traffic(context.observed):
@@ -157,17 +160,13 @@ def _is_held_up(context: PlanningContext, candidate: Candidate, uncreated: Count
 
 
 def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate | None) -> bool:
-    """Whether a VM is a substitute, or so young that the template of new VMs may be why it is down."""
+    """Whether a VM is so young that the template of new VMs may be why it is down."""
     is_young = members.may_have_broken_template(member, context.now)
-    predecessor = member.instance.tags.get(REPLACES)
-    # A substitute is not one of the wanted VMs, so the floor is no lower without it.
-    is_substitute = predecessor in context.decisions.replacing or (
-        is_young and predecessor in context.pools
-    )
+    is_substitute = member.instance.tags.get(REPLACES) in context.pools
     is_outdated_and_kept = (
         candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
     )
-    return is_substitute or (is_young and not is_outdated_and_kept)
+    return is_young and (is_substitute or not is_outdated_and_kept)
 
 
 def _is_next(context: PlanningContext, candidate: Candidate) -> bool:

@@ -62,6 +62,20 @@ def test_successors_need_no_budget() -> None:
     assert [request.serving for request in web.sent("delete")] == [3, 3, 3]
 
 
+def test_stopped_successor_replaces_nothing() -> None:
+    """A VM stays while a person has switched off its successor, and goes when that one serves."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=1))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.skip(3)
+    web.by_hand(vm(3), PowerOperation.DEALLOCATE)
+    web.run(20)
+    assert (web.sent("delete"), web.stalled is not None) == ([], True), web.transcript()
+    web.by_hand(vm(3), PowerOperation.START)
+    web.converge()
+    assert web.images == {NEW: 2}
+
+
 def test_pool_without_quota_stops_no_other() -> None:
     """A pool that cannot get its VMs does not stop the rollout of another, which keeps all its own VMs serving."""
     web = RunningFleet(**_with_first_pool(OLD, replicas=0), update=quick())

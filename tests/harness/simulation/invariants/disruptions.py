@@ -136,6 +136,8 @@ def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
 def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
+    if one.reason in REPLACED:
+        excused -= {name for name in excused if all(_is_substitute(at, name) for at in one.moments)}
     by_person = any(record.stays_drained for record in one.disruption_records)
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
@@ -179,6 +181,13 @@ def _not_waited_for(moment: Moment) -> frozenset[str]:
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and moment.at - vm.created_at > _DAY)
     )
+
+
+def _is_substitute(moment: Moment, name: str) -> bool:
+    """Whether a VM exists in addition to the wanted ones, for a VM that is still to be replaced."""
+    predecessor = moment.vms[name].tags.get(tags.REPLACES, "") if name in moment.vms else ""
+    record = moment.disruption_records.get(predecessor)
+    return bool(record and record.action is Action.REPLACE and record.reason in REPLACED)
 
 
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:

@@ -214,7 +214,7 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
-        for name in trying - world.checker.without_extensions
+        for name in trying - world.checker.without_extensions - it.left_by_people
     )
     has_way_back = progress.good != progress.target and not world.may_lack_templates
     others_work = it.now.members.keys() - trying <= it.now.proven
