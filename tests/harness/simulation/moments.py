@@ -199,14 +199,14 @@ def recorded_count(pool: Pool, moment: Moment) -> int | None:
 
 
 def least_cost(fleet: Fleet, moments: Sequence[Moment], vms: Iterable[InstanceRecord]) -> float:
-    """Return what VMs cost at least. One that stands in for another is free, as are those beyond the count of their pool."""
+    """Return what VMs cost at least. One that stands in for another is free, as are those beyond the last count of their pool."""
     billed = [
         vm
         for vm in vms
         if vm.life.phase not in _UNBILLED
         if moments[0].vms.keys().isdisjoint(map(vm.tags.get, (tags.REPLACES, tags.SUBSTITUTE_FOR)))
     ]
-    cost, most = 0.0, with_most_vms(fleet, moments)
+    cost, most = 0.0, with_most_vms(fleet, moments[-1:])
     for pool in most.pools:
         own = (vm for vm in billed if pool_of(most, vm) is pool)
         prices = sorted(SPOT_PRICE if vm.eviction_policy else REGULAR_PRICE for vm in own)
