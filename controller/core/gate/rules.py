@@ -197,11 +197,16 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         return None
     pool = context.pools[member.name]
     trial = ledger.on_trial.get(pool.name)
-    has_room = 0 < pool.count < ledger.sizes[pool.name]
-    works = context.health[member.name] is Answer.YES or member.name in ledger.counts.unseen
-    if trial is None or not (has_room and works):
+    # The room of a VM that this plan deletes goes to a successor in the next one.
+    freed = sum(context.pools.get(name) is pool for name in ledger.leaving)
+    has_room = 0 < pool.count < ledger.sizes[pool.name] + freed
+
+    def works(name: str) -> bool:
+        return context.health[name] is Answer.YES or name in ledger.counts.unseen
+
+    if trial is None or not (has_room and works(member.name)):
         return None
-    if trial.outdated - ledger.leaving - {member.name}:
+    if any(map(works, trial.outdated - ledger.leaving - {member.name})):
         return None
     words = "it is the last VM with the earlier template, and is kept until the new ones have passed the last step"
     return Blocked(Prevented.ROLLOUT_STEP, words, until=trial.baked_at)

@@ -138,6 +138,18 @@ def test_repair_of_template_reaches_last_zone() -> None:
     web.until(lambda: web.images == {NEW: 4}, 40)
 
 
+def test_second_edit_keeps_a_proven_vm() -> None:
+    """If a broken template is edited again, the last VM that works stays, although ``maxUnavailable`` would let it go."""
+    web = RunningFleet(replicas=1, update=quick(60, maxSurge=1, maxUnavailable=1))
+    web.scenario(unhealthy=(HealthFault(vm(2)),))
+    web.edit(NEW)
+    web.until(lambda: vm(2) in web.vms)
+    web.run(3)
+    web.edit("3.0.0")
+    web.until(lambda: vm(3) in web.serving, 30)
+    assert web.names("delete") == [vm(2)]
+
+
 def test_scale_in_keeps_a_proven_vm() -> None:
     """A scale-in to one VM during the first step keeps one with the earlier template."""
     web = RunningFleet(update=quick(60))
