@@ -30,6 +30,7 @@ from tests.harness.simulation.invariants.deletions import SERVING
 from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
 from tests.harness.simulation.moments import (
     Moment,
+    domain_of,
     first_name,
     is_being_updated,
     limits_of,
@@ -439,7 +440,7 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     surplus = len(own) - pool.replicas
     if surplus <= 0 or not most_in_zone:
         return 0
-    zones = Counter(at.vms[name].zone for name in at.proven if fleet.quorum or name in own)
+    zones = Counter(domain_of(at.vms[name]) for name in at.proven if fleet.quorum or name in own)
     may_stay = (min(zones[zone], most_in_zone) for zone in set(zones) - fleet.placement.excluded)
     return surplus + max(0, min(count - sum(may_stay), max(1, limits_of(fleet, pool).surge)))
 
