@@ -85,11 +85,15 @@ class People:
 
     @property
     def have_work(self) -> bool:
-        """Whether something is left that could make a fleet change later: a lasting condition, a bad template, a broken warm VM."""
+        """Whether something is left that could make a fleet change later: a lasting condition, a bad template, a VM that is kept."""
         world = self._world
-        return world.lasting.are_in_force or any(
-            self._has_bad_template(ref) or self.broken_new_warm(world.checker.moment(ref))
-            for ref in world.refs
+        return (
+            world.lasting.are_in_force
+            or any(map(self._has_bad_template, world.refs))
+            or any(
+                now.held or self.broken_new_warm(now)
+                for now in map(world.checker.moment, world.refs)
+            )
         )
 
     def broken_new_warm(self, now: Moment) -> dict[str, InstanceRecord]:

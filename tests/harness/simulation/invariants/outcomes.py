@@ -141,10 +141,12 @@ class Situation:
 
 
 def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
-    """Return a fleet without its remains: failed creations and evicted VMs that a lasting lock keeps. Others take their places."""
+    """Return a fleet without its remains: failed creations and evicted VMs that a lock or a hold keeps. Others take their places."""
+    held = now.held
     remains = frozenset(
         name
-        for name, vm in (now.members.items() if world.lasting.locked else ())
+        for name, vm in now.members.items()
+        if world.lasting.locked or name in held
         if vm.life.phase is Phase.CREATE_FAILED
         or (
             vm.life.phase is Phase.DEALLOCATED
