@@ -106,6 +106,10 @@ _FEATURES_OF = {
     Event.DRAIN: {"health": 1.0},
 }
 """The features without which an event has little effect, and how often a run with the event has them."""
+_EVENTS_OF = {
+    "overrides": {Event.OVERRIDE: (1.0, 0.3), Event.OVERRIDE_CANCELLED: (0.3,)},
+}
+"""The events that only the runs with a feature have, and the probability of each occurrence."""
 
 
 def draw(seed: int, *, plain: bool = False, arm: bool = False, large: bool = False) -> Options:
@@ -238,12 +242,25 @@ def _with_features(rng: random.Random, options: Options) -> Options:
     return replace(
         options,
         traits=traits,
+        events=_with_events_of(traits, options),
         closed=options.closed if traits.update else None,
         fleets=2 if traits.waves else options.fleets,
         # Only a daemon reads the metric of jobs.
         controllers=options.controllers or int(traits.workers),
         pace=options.pace if options.events else 60.0 * traits.health,
     )
+
+
+def _with_events_of(traits: Traits, options: Options) -> tuple[tuple[float, Event], ...]:
+    """Return the events of a run with those of its features. Each feature begins early, so that other events meet it."""
+    events = list(options.events)
+    for name in traits.names:
+        rng, at = random.Random(f"events of {name} {options.seed}"), 0.0
+        for event, chances in _EVENTS_OF.get(name, {}).items():
+            for _ in range(sum(rng.random() < chance for chance in chances)):
+                at += rng.randrange(int(options.seconds - at) // 2 + 1)
+                events.append((at, event))
+    return tuple(sorted(events, key=lambda timed: timed[0]))
 
 
 def is_valid(repository: SpecRepository, traits: Traits, size: int) -> bool:

@@ -7,8 +7,10 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from controller.core.autoscale import overrides
 from controller.core.disruption import disruption_records, power
 from controller.core.model import tag_values, tags
+from controller.core.model.autoscale import Override
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
 from controller.core.plan import observe_context
@@ -30,7 +32,8 @@ from providers.simulated.world.scenario import (
 )
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.event_loop import pass_time
-from tests.harness.simulation.moments import domain_of
+from tests.harness.simulation.invariants.counts import AskedCount
+from tests.harness.simulation.moments import domain_of, first_name
 from tests.harness.simulation.options import Event
 from tests.harness.simulation.spec_text import HEADROOM, with_replicas
 
@@ -45,11 +48,15 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _OLD_SECONDS = 40 * 86_400.0
+_WEEK_MINUTES = 7 * 24 * 60
 _OPERATIONS = ("Restart", "Restart", "Redeploy", "InstallPatches")
 
 
 class Events:
-    """Performs the events. ``bad`` has the outcome of each image version and user data that does not work."""
+    """Performs the events. ``bad`` has the outcome of each image version and user data that does not work.
+
+    ``overrides`` are all that people have set, by the names of fleet and pool.
+    """
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -58,6 +65,7 @@ class Events:
         self._before: dict[str, tuple[Version, ...]] = {}
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
+        self.overrides: dict[tuple[str, str], list[AskedCount]] = {}
         never, command = TemplateOutcome.NEVER_HEALTHY, self._rollout_command
         self._actions: dict[Event, Callable[[ScaleSetRef], object]] = {
             Event.GOOD_IMAGE: partial(self._edit_image, None),
@@ -90,6 +98,8 @@ class Events:
             Event.PAUSE: partial(command, control.Command.PAUSE),
             Event.UNDO: partial(command, control.Command.UNDO),
             Event.RESTART_ROLLOUT: partial(command, control.Command.RESTART),
+            Event.OVERRIDE: self._override,
+            Event.OVERRIDE_CANCELLED: partial(self._override, cancels=True),
             Event.TAGS_WIPED: self._wipe_tags,
             Event.NEIGHBOUR: world.neighbour.add_things,
             **world.people.mistakes,
@@ -319,6 +329,27 @@ class Events:
         with suppress(ProviderError):
             world.region.operate(ref, member.name, PowerOperation.POWER_OFF)
             world.checker.stopped[member.name] = world.now
+        return True
+
+    def _override(self, ref: ScaleSetRef, *, cancels: bool = False) -> bool:
+        """Set or cancel an override. People do not confirm one that deletes many VMs."""
+        world, rng, context = self._world, self._rng, self._context(ref)
+        pool = rng.choice(context.fleet.pools)
+        replicas = max(0, world.workload.need(ref, pool.name) + rng.choice([-2, -1, 1, 2]))
+        until = 60.0 * (world.now // 60 + rng.choice([3, 8, _WEEK_MINUTES]))
+        wanted = Override(replicas, world.region.clock.at(until), is_minimum=rng.random() < 0.3)
+        objections = (overrides.refusal, overrides.needed_consent)
+        is_refused = not cancels and any(check(context, pool, wanted) for check in objections)
+        if is_refused or (cancels and not overrides.override_of(context, pool)):
+            return False
+        written = overrides.with_override(context, pool, None if cancels else wanted)
+        self._write(ref, tags.REPLICAS, written[tags.REPLICAS])
+        asked = self.overrides.setdefault((ref.name, first_name(pool.name)), [])
+        for earlier in asked:
+            earlier.until = min(earlier.until, world.now)
+        if not cancels:
+            count = replicas + -(-replicas // 2) * bool(pool.spare)
+            asked.append(AskedCount(count, wanted.is_minimum, world.now, until, pool.replicas))
         return True
 
     def _rollout_command(self, command: control.Command, ref: ScaleSetRef) -> bool:

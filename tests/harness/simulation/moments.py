@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import hashlib
 import re
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -183,10 +182,10 @@ def _with_replicas(fleet: Fleet, counts: Sequence[int]) -> Fleet:
 
 
 def _counts(pool: Pool, moments: Sequence[Moment]) -> list[int]:
-    """Return what the autoscaler has recorded for a pool, or else its limits."""
+    """Return what the autoscaler or an override has recorded for a pool, or else its limits."""
     rules = pool.autoscale
     if rules is None:
-        return [pool.replicas]
+        return [count for moment in moments for count in _fixed_counts(pool, moment)]
     counts = []
     for moment in moments:
         count = recorded_count(pool, moment)
@@ -196,11 +195,23 @@ def _counts(pool: Pool, moments: Sequence[Moment]) -> list[int]:
     return counts
 
 
+def _fixed_counts(pool: Pool, moment: Moment) -> list[int]:
+    """An override holds only for the ``replicas`` for which it was set."""
+    entry = _entry(pool, moment)
+    if entry is None:
+        return [pool.replicas]
+    return [int(entry[1])] + [pool.replicas] * (entry[2] != str(pool.replicas))
+
+
 def recorded_count(pool: Pool, moment: Moment) -> int | None:
     """Return the count of a pool in the tag of its scale set."""
-    key = hashlib.sha256(pool.name.encode()).hexdigest()[:4]
-    found = re.search(rf"{key}=(\d+)/", tag_values.joined(moment.set_tags, tags.REPLICAS))
-    return int(found[1]) if found else None
+    entry = _entry(pool, moment)
+    return int(entry[1]) if entry else None
+
+
+def _entry(pool: Pool, moment: Moment) -> re.Match[str] | None:
+    text = tag_values.joined(moment.set_tags, tags.REPLICAS)
+    return re.search(rf"{key_of_pool(pool.name)}=(\d+)/\d+(?:;r(\d+))?", text) if text else None
 
 
 def least_cost(fleet: Fleet, moments: Sequence[Moment], vms: Iterable[InstanceRecord]) -> float:

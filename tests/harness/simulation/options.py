@@ -213,6 +213,8 @@ class Event(StrEnum):
     PAUSE = "person pauses"
     UNDO = "person undoes"
     RESTART_ROLLOUT = "person restarts the rollout"
+    OVERRIDE = "person overrides the count"
+    OVERRIDE_CANCELLED = "person cancels an override"
     # A neighbour: another team's tool.
     TAGS_WIPED = "tags wiped"
     NEIGHBOUR = "neighbour adds things"

@@ -82,7 +82,9 @@ def violations(
 def _has_own_order(traits: Traits) -> bool:
     """Whether a feature chooses the VMs of a scale-in or their zones, or the plan does not say what each pool wants."""
     chooses = traits.slots or traits.workers or traits.warm or traits.keeps_disks
-    has_own_count = traits.autoscale or traits.migration or traits.cost is not None
+    has_own_count = (
+        traits.autoscale or traits.overrides or traits.migration or traits.cost is not None
+    )
     return bool(chooses or traits.zone_substitutes or (has_own_count and traits.pools))
 
 

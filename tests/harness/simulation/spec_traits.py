@@ -29,6 +29,7 @@ class Traits:
         fault_domains: The value of ``faultDomains``, in place of zones.
         schedule: From and until which minute of the run a schedule raises the minimum. Until 0: for days.
         off_hours: The same for a schedule that limits the count, and its ``running``.
+        overrides: People set the count with ``evenkeel scale``.
     """
 
     quorum: str = ""
@@ -61,6 +62,7 @@ class Traits:
     fault_domains: int | str = 0
     schedule: Block | None = None
     off_hours: Block | None = None
+    overrides: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -199,6 +201,7 @@ _DRAWN_APART = {
     "fault_domains": Feature(0.1, _one_of(2, 3, 3, 3, "max")),
     "schedule": Feature(0.05, _schedule, ("autoscale",)),
     "off_hours": Feature(0.05, _off_hours, ("keeps_disks",)),
+    "overrides": Feature(0.09, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

@@ -1,13 +1,13 @@
-"""The count that each pool must have: by its load and its schedules (docs/concepts/autoscaling.md)."""
+"""The count that each pool must have: by its load, its schedules and its override (docs/concepts/autoscaling.md)."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from math import inf
 from typing import TYPE_CHECKING
 
 from providers.base import ScaleSetRequest
-from tests.harness.simulation.moments import recorded_count
+from tests.harness.simulation.moments import first_name, recorded_count
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -21,6 +21,18 @@ if TYPE_CHECKING:
 
 _LEAD_MINUTES = 20
 """VMs are created or started at most this long before they must serve."""
+_DAY = 86_400.0
+
+
+@dataclass(slots=True)
+class AskedCount:
+    """An override with its spare VMs, and the ``replicas`` of the pool when it was set."""
+
+    count: int
+    is_minimum: bool
+    since: float
+    until: float
+    replicas: int
 
 
 def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bool:
@@ -30,7 +42,7 @@ def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bo
     return bool(period["from"] + later <= at / 60 < (period["until"] or inf) - earlier)
 
 
-def _bounds(world: World, pool: Pool, at: float) -> tuple[float, float]:
+def _scheduled(world: World, pool: Pool, at: float) -> tuple[float, float]:
     """Return the lowest and the highest count that schedules leave at a time. Clocks may be wrong by a minute."""
     rules, traits = pool.autoscale, world.options.traits
     if rules is None or not world.options.controllers:
@@ -43,43 +55,77 @@ def _bounds(world: World, pool: Pool, at: float) -> tuple[float, float]:
     return low, max(raised, rules.off_hours[0].min_replicas)
 
 
+def _bounds(world: World, fleet: Fleet, pool: Pool, at: float) -> tuple[float, float] | None:
+    """Return the same with overrides; None if one may have ended: by the clock, by an edit, or with the tags."""
+    low, high = _scheduled(world, pool, at)
+    overrides = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
+    asked = next((found for found in overrides[::-1] if found.since <= at), None)
+    if asked is None or at > asked.until + 60:
+        return low, high
+    if pool.autoscale is None and pool.replicas != asked.replicas:
+        return low, high
+    is_lost = fleet.ref.name in world.checker.wiped or world.checker.names_reset
+    specs = world.specs_of(fleet.ref)
+    if at > asked.until - 60 or is_lost or not all(_has_same(spec, pool) for spec in specs):
+        return None
+    if asked.is_minimum:
+        return max(low, asked.count), max(high, asked.count)
+    return asked.count, asked.count
+
+
+def _has_same(spec: Fleet, pool: Pool) -> bool:
+    wanted = ((other.name, other.replicas, other.autoscale) for other in spec.pools)
+    return not spec.absent and (pool.name, pool.replicas, pool.autoscale) in wanted
+
+
 def last_change(world: World) -> float:
-    """Return when the last schedule of a run begins or ends."""
+    """Return when the last schedule or override begins or ends, of those that do not outlast the run."""
     periods = filter(None, (world.options.traits.schedule, world.options.traits.off_hours))
-    return 60.0 * max(((period["until"] or period["from"]) + 1 for period in periods), default=0)
+    times = [60.0 * (period["until"] or period["from"]) for period in periods]
+    times += (asked.until for of_pool in world.events.overrides.values() for asked in of_pool)
+    return max((at + 60 for at in times if at < _DAY), default=0.0)
 
 
 def count_keeps_its_bounds(
     truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
 ) -> Iterator[str]:
-    """I45: a count is not lowered below what a schedule asks for, or raised above what it allows."""
+    """I45: a count is not lowered below what a schedule or an override asks for, or raised above what it allows."""
     if not isinstance(change.request, ScaleSetRequest):
         return
     written = replace(moments[-1], set_tags=change.request.tags)
     for pool in fleet.pools:
-        earlier = [recorded_count(pool, moment) for moment in moments]
-        count = recorded_count(pool, written)
-        if count is None or None in earlier:
+        *earlier, count = (_count(pool, moment) for moment in (*moments, written))
+        bounds = [_bounds(truth.world, fleet, pool, moment.at) for moment in moments]
+        if count is None or None in earlier or None in bounds:
             continue
-        bounds = [_bounds(truth.world, pool, moment.at) for moment in moments]
         low = min(*earlier, *(low for low, _ in bounds))
         high = max(*earlier, *(high for _, high in bounds))
         if not low <= count <= high:
             yield f"pool {pool.name!r} gets the count {count}, and must keep {low} to {high}"
 
 
+def _count(pool: Pool, moment: Moment) -> int | None:
+    count = recorded_count(pool, moment)
+    return pool.replicas if count is None and pool.autoscale is None else count
+
+
 def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator[str]:
-    """I45: in the end, the count of a pool is what its load and its schedules ask for."""
-    rules, count = pool.autoscale, recorded_count(pool, now)
-    if rules is None or count is None:
+    """I45: in the end, the count of a pool is what its spec, its load, its schedules and its override ask for."""
+    rules, count, bounds = pool.autoscale, _count(pool, now), _bounds(world, fleet, pool, now.at)
+    if count is None or bounds is None:
         return
-    has_daemon = bool(world.options.controllers and rules.metrics)
-    need = world.workload.need(fleet.ref, pool.name) if has_daemon else 0
-    low, high = _bounds(world, pool, now.at)
-    # The autoscaler tolerates a tenth above its target.
-    least = max(rules.min_replicas, low, min(need - need // 10, rules.max_replicas))
-    least, most = min(least, high), min(rules.max_replicas, high)
+    least, most = pool.replicas, pool.replicas
+    if rules:
+        has_daemon = bool(world.options.controllers and rules.metrics)
+        need = world.workload.need(fleet.ref, pool.name) if has_daemon else 0
+        # The autoscaler tolerates a tenth above its target.
+        least, most = (
+            max(rules.min_replicas, min(need - need // 10, rules.max_replicas)),
+            rules.max_replicas,
+        )
+    low, high = bounds
+    least, most = (min(max(number, low), high) for number in (least, most))
     if not least <= count <= most:
         yield f"pool {pool.name!r} has the count {count}, and needs {least} to {most}"
-    elif low or high < inf:
-        world.record.sometimes["count raised" if low else "count limited"] = 1
+    elif bounds != (0, inf):
+        world.record.sometimes["count raised" if high == inf else "count limited"] = 1

@@ -68,6 +68,7 @@ def ready_matches_observation(
         return
     # The outcome of a run shows whether the count is right.
     has_own_count = fleet.migration or fleet.limits.max_hourly_cost or fleet.pools[0].autoscale
+    has_own_count = has_own_count or truth.world.events.overrides
     wanted = plan.desired if has_own_count else 0 if fleet.absent else fleet.replicas
     phases = [classify(one.instance, seen.observed_at) for one in seen.owned]
     running = phases.count(Phase.RUNNING)
