@@ -78,6 +78,7 @@ def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
         if context.fleet.is_frozen and not pool.autoscale:
             continue
         available = [vm for vm in warm_draft.of_pool(pool) if _is_available(warm_draft, pool, vm)]
+        available = _in_right_places(warm_draft, pool, available, active)
         # A VM and its successor take one place, also if the successor is deallocated. Otherwise a second one would be created.
         succeeded = {_replaced_by(context, vm) for vm in (*active, *available)}
         staying = [member for member in active if member.name not in succeeded]
@@ -90,6 +91,23 @@ def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
             for member in _in_place_of_new(larger, pool, available, [*active, *draft.started]):
                 if _is_affordable(warm_draft, pool, member, active):
                     _bring_in(warm_draft, member)
+
+
+def _in_right_places(
+    warm_draft: WarmPoolDraft, pool: Pool, available: list[Member], active: Sequence[Member]
+) -> list[Member]:
+    """If a pool lacks only successors, leave out the VMs that would weaken a promise: a scale-in would put them back."""
+    context, awaited = warm_draft.context, warm_draft.context.decisions.awaited
+    successors = len(awaited.origins_of(pool.name)) if awaited else 0
+    staying = [vm for vm in active if vm.name not in context.decisions.replacing]
+    if awaited is None or not 0 < pool.count - len(context.members_of(pool, staying)) <= successors:
+        return available
+    return [
+        vm
+        for vm in available
+        if warm_draft.entry(vm).stage is WarmStage.STARTING
+        or awaited.origin_for(pool.name, context.topology.domain_of(vm))
+    ]
 
 
 def _replaced_by(context: PlanningContext, successor: Member) -> str | None:

@@ -11,6 +11,7 @@ from controller.core import guard
 from controller.core.model import tags
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
 
@@ -280,3 +281,17 @@ def test_successor_of_another_vm_frees_no_place() -> None:
     web.edit(NEW)
     web.run(8)
     assert (web.images[NEW] > 0, vm(2) in web.serving) == (True, True)
+
+
+def test_kept_vm_in_wrong_zone_stays_off() -> None:
+    """A kept VM that once stood in for another is not started as its successor if that would weaken the spread."""
+    three = {"minReplicas": 3, "maxReplicas": 3}
+    web = ScalingFleet(autoscale=three, scaleIn={"how": "Deallocate"}, update=quick(maxSurge=2))
+    web.scenario(capacity=(CapacityLimit(0, zone=web.vms[vm(1)].zone),))
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.deallocated and web.last.converged)
+    web.scenario(capacity=())
+    web.skip(120)
+    web.ask(vm(1))
+    web.until(lambda: vm(1) not in web.vms, 30)
+    assert {web.vms[name].zone for name in web.serving} == {"1", "2", "3"}
