@@ -163,6 +163,19 @@ def test_protected_vm_is_not_reimaged() -> None:
     assert (web.requests, "Protected" in web.waits) == ([], True)
 
 
+def test_failed_adoption_deletes_nothing() -> None:
+    """A scale-in that makes room for an adopted VM waits until that has got its tags."""
+    web = RunningFleet(replicas=2)
+    web.scenario(foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "db", zone="3"),))
+    web.skip(3)
+    web.edit(adopt=["db"])
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.SERVER_ERROR, times=2),))
+    web.one_pass()
+    web.approve()
+    assert web.one_pass().plan.requested_deletions == 1
+    assert web.requests == []
+
+
 def test_adopted_name_may_begin_with_digit() -> None:
     """An adopted VM with a name such as ``1db`` is replaced on request."""
     web = RunningFleet(replicas=2)
