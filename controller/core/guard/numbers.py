@@ -35,10 +35,13 @@ def check(proposal: Proposal) -> Iterator[str]:
     fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
     yield from _deletion_limits(fleet, observed, plan, now)
     yield from _removed_pools(fleet, observed, plan)
-    yield from _availability(fleet, observed, plan, now)
+    # A VM that its load balancer does not reach is no loss, although it runs.
+    companions = proposal.memory.companions
+    no_loss = companions.unreached.intersection(plan.victims) if companions else frozenset()
+    yield from _availability(fleet, observed, plan, now, no_loss)
     for name in guard_cost.taken_for_the_limit(fleet, observed, plan):
         yield f"{name} would be deleted for a cost limit, although no other VM has its place"
-    yield from _replacements(fleet, observed, plan, now)
+    yield from _replacements(fleet, observed, plan, now, no_loss)
     yield from _numbers(fleet, observed, plan, now)
 
 
@@ -86,7 +89,9 @@ def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str
             yield f"{names[0]} would be deleted without approval, although an edit removed its pool"
 
 
-def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def _availability(
+    fleet: Fleet, observed: Observed, plan: Plan, now: datetime, no_loss: frozenset[str]
+) -> Iterator[str]:
     """An edit leaves as many VMs that may serve as are desired, or as there were before."""
     if fleet.absent:
         return
@@ -95,7 +100,7 @@ def _availability(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
         one.name
         for one in observed.members
         if (one.owned or one.name in adopted) and _is_on(one.instance, now)
-    }
+    } - no_loss
     edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
     victims = {one.instance for step in edits for one in step.victims}
     left = len(running - victims)
@@ -122,7 +127,9 @@ def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) ->
     return {pool.name for pool in fleet.pools if present[pool.name] + others < pool.count}
 
 
-def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
+def _replacements(
+    fleet: Fleet, observed: Observed, plan: Plan, now: datetime, no_loss: frozenset[str]
+) -> Iterator[str]:
     """While VMs are replaced or restarted, as many run as are desired, except those that the spec allows to be missing.
 
     VMs that are off for other reasons are not waited for, but use up ``maxUnavailable``. Without it, one in twenty may be
@@ -134,7 +141,7 @@ def _replacements(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     members = [one for one in observed.members if one.owned or one.name in adopted] if taken else []
     running = {
         one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
-    }
+    } - no_loss
     records = disruption.read_records(observed)
     drained = {name for name, record in records.items() if "@" in record}
     if not (taken & running) - drained:

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import product
 from typing import Any
 
 import pytest
 
+from controller.core import guard
 from controller.core.model.hooks import HookResult
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
+from providers.base import PowerOperation
 from providers.simulated.world.companions import FailedProbe
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.thorough import one_in
 
@@ -70,6 +75,19 @@ def test_second_edit_keeps_reachable_vms(kind: str, count: int) -> None:
     fleet = Abandoned(kind, count)
     fleet.web.edit(template=fleet.make(THIRD))
     fleet.finish(THIRD)
+
+
+def test_guard_lets_unreachable_vm_go() -> None:
+    """The guard accepts the deletion of a VM that runs but gets no traffic, also if too few others run."""
+    web = Abandoned("plain", 1).web
+    web.by_hand(min(web.serving), PowerOperation.DEALLOCATE)
+    web.command("undo")
+    web.skip(2)
+    report = web.one_pass()
+    seen, step = report.observed, Delete(Reason.SCALE_IN, (Victim(vm(4), ""),), inferred=False)
+    plan = replace(report.plan, steps=(step,))
+    assert guard.check(web.fleet, seen, plan, seen.observed_at, report.memory) == ()
+    assert "only 2 running VMs" in guard.check(web.fleet, seen, plan, seen.observed_at)[0]
 
 
 @pytest.mark.parametrize(("kind", "count"), one_in(10, list(product(KINDS, (2, 1))), 4))
