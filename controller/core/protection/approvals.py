@@ -25,7 +25,7 @@ from controller.core.protection.limits import (
     APPROVAL_SHARE_PERCENT,
     is_large_deletion,
 )
-from controller.core.protection.requested_removal import old_vms, requested_removal
+from controller.core.protection.requested_removal import awaited, old_vms, requested_removal
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     return approval(
         fleet,
         removed,
-        context.size + old_vms(context),
+        context.size + old_vms(context) + awaited(context).total(),
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,

@@ -41,7 +41,14 @@ def requested_removal(context: PlanningContext) -> int:
     )
     existing = _existing(context)
     with_old_vms = existing.total() + old_vms(context) - left.total()
-    return max((existing - left).total(), with_old_vms)
+    return max((existing + awaited(context) - left).total(), with_old_vms)
+
+
+@once_per_context
+def awaited(context: PlanningContext) -> Counter[str]:
+    """Count the VMs that pools lack, and get only because their count does not follow an edit yet. The edit removes them again."""
+    pools = (pool for pool in context.fleet.pools if pool.count > pool.wanted.left)
+    return Counter({pool.name: pool.count for pool in pools}) - _existing(context)
 
 
 @once_per_context

@@ -61,6 +61,18 @@ def test_lost_tags_approve_nothing(*, restarts: bool) -> None:
     assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
 
 
+def test_lost_vms_approve_nothing() -> None:
+    """An edit still waits while VMs are missing that the count brings back."""
+    web = busy()
+    web.edit(autoscale=with_target(4))
+    web.run(2)
+    for name in sorted(web.vms)[:4]:
+        web.region.delete_one(web.fleet.ref, name)
+    web.skip(5)
+    web.run(20)
+    assert (len(web.vms), web.sent("delete"), web.stalled) == (16, [], "ApprovalNeeded")
+
+
 def test_lost_tags_are_no_edit() -> None:
     """A daemon that has seen the tags follows falling demand without an approval after they are lost."""
     web = busy()
