@@ -12,6 +12,7 @@ from controller.core.model import tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -61,13 +62,17 @@ def scale_in_rule(context: PlanningContext) -> OnlyDeallocated | None:
 
 def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None:
     record = context.disruption_records.get(member.name)
-    if record and (record.is_by_person or record.stays_drained):
+    is_asked = record is not None and (record.is_by_person or record.stays_drained)
+    if is_asked or is_off_on_purpose(context, member):
         words = "a person has taken it out of service, and a scale-out would put it back"
         return DeletionBlocker(Prevented.SWITCHED_OFF, words)
     failure = failure_of(context.memory, member.name, Action.DEALLOCATE)
     if failure and failure.is_refusal:
         words = f"Azure refused to deallocate it: {failure.detail}"
         return DeletionBlocker(Prevented.REFUSED, words, failure.until)
+    if member.instance.power_state is PowerState.DEALLOCATING:
+        words = "a person or an eviction is deallocating it"
+        return DeletionBlocker(Prevented.IN_PROGRESS, words, context.now + _SOON)
     if classify(member.instance, context.now) is Phase.CREATING:
         words = "it is deallocated when it has been created"
         return DeletionBlocker(Prevented.IN_PROGRESS, words, context.now + _SOON)

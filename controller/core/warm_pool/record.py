@@ -13,19 +13,17 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import free_tags
-from controller.core.autoscale.replicas import parse_counts
 from controller.core.disruption import disruption_records
 from controller.core.model import roles, tag_values, tags
 from controller.core.model.serials import member_name, serial_of
-from controller.core.rollout.progress import key_of_pool
-from providers.base import PowerState, ProvisioningState
+from providers.base import PowerState, Priority, ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
-    from controller.spec.values import Fleet, Pool
+    from controller.spec.values import Fleet
 
 EMPTY = "none"
 """The value while the spec wants a warm pool that has no VM, so that a lost tag is noticed."""
@@ -125,57 +123,23 @@ def is_deallocated(member: Member) -> bool:
 
 
 def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
-    """If ``evenkeel-warm`` is lost, take deallocated VMs that have not got their role tag yet as the warm pool.
+    """If the tags are lost, take deallocated Spot VMs without a role tag as kept, or they would be deleted as evicted.
 
-    A VM is left out if a hold or a disruption record shows a person's intent.
+    No other role is guessed: a VM that a person has deallocated looks the same.
     """
     is_lost = (
         observed.exists and observed.serials is None and not tag_values.read(observed, tags.WARM)
     )
-    if is_lost and fleet.scale_in.deallocates:
-        return replace(observed, recovered_warm=frozenset(_probably_kept(observed)))
-    pools = [pool for pool in fleet.pools if pool.autoscale and pool.autoscale.warm_members]
-    if not (pools and observed.exists) or tag_values.read(observed, tags.WARM):
+    if not (is_lost and fleet.scale_in.deallocates):
         return observed
-    counts = parse_counts(tag_values.read(observed, tags.REPLICAS))
-    names: list[str] = []
-    for pool in pools:
-        entry = counts.get(key_of_pool(pool.name))
-        if observed.serials is None or (entry and entry.has_warm_pool):
-            names += _probably_warm(pool, observed, entry.count if entry else 0)
-    return replace(observed, recovered_warm=frozenset(names))
+    return replace(observed, recovered_warm=frozenset(_probably_kept(observed)))
 
 
 def _probably_kept(observed: Observed) -> Iterator[str]:
-    """The count may need them all by now. As members, they would never be started, or be deleted as evicted."""
+    """A VM is left out if a hold or a disruption record shows a person's intent."""
     marked = disruption_records.records_by_name(observed)
-    for one in observed.owned:
+    for one in (vm for vm in observed.owned if vm.instance.priority is Priority.SPOT):
         is_off = one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
         is_deleting = one.instance.provisioning_state is ProvisioningState.DELETING
         if is_off and not (is_deleting or one.adopted or one.hold or one.name in marked):
             yield one.name
-
-
-def _probably_warm(pool: Pool, observed: Observed, count: int) -> list[str]:
-    """A VM that a person has deallocated looks the same, so take none that the count needs, or that would be deleted as outdated."""
-    marked, rules = disruption_records.records_by_name(observed), pool.autoscale
-    own = [
-        one
-        for one in observed.owned
-        if (one.pool or "") == pool.name
-        and one.instance.provisioning_state is not ProvisioningState.DELETING
-    ]
-    known = sum((member.pool or "") == pool.name for member in observed.warm)
-    room = (
-        min(rules.warm_members - known, len(own) - max(count, rules.min_replicas)) if rules else 0
-    )
-    sizes = {one.name.lower() for one in pool.sizes}
-    names = [
-        one.name
-        for one in own
-        if one.instance.power_state in {PowerState.DEALLOCATED, PowerState.DEALLOCATING}
-        and tags.created_from(pool.template, one.fingerprint)
-        and one.instance.size.lower() in sizes
-        and not (one.adopted or one.hold or one.name in marked)
-    ]
-    return sorted(names, reverse=True)[: max(0, room)]

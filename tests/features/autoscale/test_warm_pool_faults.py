@@ -60,14 +60,13 @@ def test_stopped_member_is_not_recovered(lost: str) -> None:
     if lost == "warm":
         web.write_tags({name: text for name, text in web.tags.items() if name != tags.WARM})
     elif lost == "all":
-        web.edit(image=NEW)
         web.write_tags({})
     else:
         # The command records that the pool wants warm VMs before a pass has written their tag.
         web.edit(autoscale=rules(most=4))
         web.scale(4, is_minimum=True)
     web.run(5)
-    assert web.requests == []
+    assert (web.requests, web.stalled) == ([], "InstancesStopped")
 
 
 def test_bad_template_is_reported() -> None:

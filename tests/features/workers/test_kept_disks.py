@@ -13,6 +13,7 @@ from controller.core.autoscale.decide import decide
 from controller.core.model.autoscale import Members, Override, State
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
+from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, quick, vm
@@ -29,11 +30,15 @@ def rules(*schedules: dict[str, Any], most: int = 3) -> dict[str, Any]:
     return {"minReplicas": 3, "maxReplicas": most, "schedules": list(schedules)}
 
 
-def at_night(**spec: Any) -> ScalingFleet:
-    """Three VMs that a schedule has deallocated."""
+def before_night(**spec: Any) -> ScalingFleet:
     start, end = (f"{NOW + timedelta(minutes=one):%H:%M}" for one in (NIGHT_BEGINS, NIGHT_ENDS))
     night = {"name": "night", "from": start, "until": end, "running": 0}
-    web = ScalingFleet(autoscale=rules(night), scaleIn=KEEP, **spec)
+    return ScalingFleet(autoscale=rules(night), scaleIn=KEEP, **spec)
+
+
+def at_night(**spec: Any) -> ScalingFleet:
+    """Three VMs that a schedule has deallocated."""
+    web = before_night(**spec)
     web.skip(NIGHT_BEGINS - web.minute)
     web.until(lambda: web.deallocated == ALL and web.last.converged, 20)
     return web
@@ -54,6 +59,21 @@ def test_night() -> None:
     morning(web)
     assert (web.serving, web.sent("create", "delete")) == (ALL, [])
     assert NIGHT_ENDS - 15 < web.minute <= NIGHT_ENDS
+
+
+@pytest.mark.parametrize("minutes_before", [0, 5])
+def test_night_leaves_stopped_vm_alone(minutes_before: int) -> None:
+    """A VM that a person has deallocated before the night is not started in the morning."""
+    web = before_night()
+    web.missing = 1
+    web.skip(NIGHT_BEGINS - minutes_before - web.minute)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.skip(minutes_before)
+    web.one_pass()
+    web.run(5)
+    web.skip(NIGHT_ENDS - web.minute)
+    web.run(5)
+    assert (web.serving, web.kinds(vm(1))) == ({vm(2), vm(3)}, [])
 
 
 def test_large_fleet() -> None:
