@@ -162,7 +162,8 @@ def quorum_is_kept(observed: Observed, plan: Plan) -> Iterator[str]:
     # The deletion of a VM that does not serve costs no vote.
     is_vote_lost = any(phases[one] not in NOT_SERVING for one in lost)
     is_majority = left.count(Phase.RUNNING) * 2 > len(left)
-    if is_vote_lost and not is_majority and (left or plan.desired):
+    # A spec without replicas has no majority to keep.
+    if is_vote_lost and not is_majority and plan.desired:
         yield f"{sorted(lost)} are deleted: {left.count(Phase.RUNNING)} of {len(left)} voters are left healthy"
 
 

@@ -496,7 +496,12 @@ def _without_hold(tags: Mapping[str, str]) -> dict[str, str]:
 
 
 def _asks_for(fleet: Fleet) -> tuple[object, ...]:
-    return fleet.ref, fleet.absent, [(pool.replicas, pool.autoscale) for pool in fleet.pools]
+    """Without metrics, ``maxReplicas`` does not say how many VMs are left."""
+    numbers = [
+        (pool.replicas, pool.autoscale if pool.autoscale and pool.autoscale.metrics else None)
+        for pool in fleet.pools
+    ]
+    return fleet.ref, fleet.absent, numbers
 
 
 def simulate(seed: int, options: Options | None = None, script: Script | None = None) -> Result:

@@ -105,6 +105,8 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     by_person = any(
         record.stays_drained or record.action is Action.DRAIN for record in one.disruption_records
     )
+    # A person's later request takes over their drain, also before its first step.
+    is_drained |= any(record.stays_drained for record in one.disruption_records)
     if is_drained and (by_person or one.reason not in REPLACED):
         yield from _drained_voter_is_spare(one)
         return
@@ -364,15 +366,15 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     is_down |= name in truth.adopted
     is_over |= name in truth.adopted and not drain.hooks
     may_skip = truth.world.pool_was_refused and (bool(drain.hooks) or (is_over and not drain.waits))
+    answers = truth.world.hooks.drained.get(name, {})
+    # Once a deallocation is recorded, the drain is over, and any process may repeat the request.
+    is_repeated = all("-" in moment.roles.get(name, "") for moment in one.moments)
+    is_done = any(answers.values()) if is_repeated else answers.get(PROCESS.get())
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
     elif not drain.hooks and not is_over:
         yield f"{one}: its connections had {waited:.0f} s to end"
-    elif (
-        drain.hooks
-        and not truth.world.hooks.drained.get(name, {}).get(PROCESS.get())
-        and (drain.waits or not is_over)
-    ):
+    elif drain.hooks and not is_done and (drain.waits or not is_over):
         yield f"{one}: its hook is not done after {waited:.0f} s"
 
 
