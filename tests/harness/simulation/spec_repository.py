@@ -108,10 +108,11 @@ class SpecRepository:
         for fleet in self.specs_of(commit).fleets:
             self.known[fleet.spec_digest] = fleet
 
-    def template_changed(self, fingerprint: str) -> bool:
-        """Whether a committed spec used a template with this fingerprint that is not in use now, even if truncated."""
-        now = [one.template.document for f in self.specs_of(self.now).fleets for one in f.pools]
-        templates = [one.template for fleet in self.known.values() for one in fleet.pools]
+    def template_changed(self, fleet: str, fingerprint: str) -> bool:
+        """Whether a committed spec, even if truncated, had a template with this fingerprint that a fleet does not use now."""
+        own = (spec for spec in self.specs_of(self.now).fleets if spec.name == fleet)
+        now = [pool.template.document for spec in own for pool in spec.pools]
+        templates = [one.template for spec in self.known.values() for one in spec.pools]
         return any(one.fingerprint == fingerprint and one.document not in now for one in templates)
 
     def digests_of(self, commit: Commit) -> frozenset[str]:

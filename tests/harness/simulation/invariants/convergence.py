@@ -63,7 +63,8 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
         for one in report.plan.drift if report.plan else ():
             # A VM whose change in place was not completed names each of its templates.
             fingerprints = (one.fingerprint or "").split(">")
-            changed = any(map(truth.world.repository.template_changed, fingerprints))
+            repository = truth.world.repository
+            changed = any(repository.template_changed(report.fleet, part) for part in fingerprints)
             is_moved = one.instance.lower() in truth.moved | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"
