@@ -55,7 +55,7 @@ class _Fleet:
 
 
 class Rates:
-    """Counts the requests of all processes. From the controller itself it uses only the end of each pass."""
+    """Counts the requests of all processes. From the controller itself it uses only which passes run, and their ends."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -85,11 +85,19 @@ class Rates:
         one = self._fleets[process, ref.name]
         self.not_before_retry_after(process, one, what)
         self.denied_requests_are_rare(process, ref, what)
-        if what == "list" and one.ended_at is not None:
+        if what != "list" or self._reads_for_other_fleet(process, ref):
+            return
+        if one.ended_at is not None:
             self.backoff_respected(process, ref, one)
-        if what == "list" and (one.ended_at is not None or not one.began_at):
+        if one.ended_at is not None or not one.began_at:
             one.began_at, one.ended_at = self._begun(one), None
             self._reset_after_handover(process, ref)
+
+    def _reads_for_other_fleet(self, process: Process, ref: ScaleSetRef) -> bool:
+        """Whether a daemon makes passes only over other fleets. They read this one to add up removals and costs."""
+        service = self._world.controllers.services.get(process)
+        running = service.daemon.queue.running if service else ()
+        return bool(running) and ref.id.lower() not in running
 
     def _reset_after_handover(self, process: Process, ref: ScaleSetRef) -> None:
         """When a process gets the lease of a fleet, the failures that other processes counted are reset."""
