@@ -69,6 +69,19 @@ class InvariantChecker(GroundTruth):
         view = self.view(process, ref)
         view.pass_started_at = self.world.now
         view.true_counts.clear()
+        # Conditions also change between passes, when the process becomes unable to act.
+        service = self.world.controllers.services.get(process)
+        state = service.store.fleet(ref.id.lower()) if service else None
+        if state and state.condition_history:
+            self._follow_conditions(process, ref, state.condition_history)
+
+    def _follow_conditions(
+        self, process: Process, ref: ScaleSetRef, reported: ConditionHistory
+    ) -> None:
+        before = self.last_reported.get((process, ref.name))
+        for words in reporting.generations_increase(before, reported):
+            self.world.report("I21", f"{process.name} of {ref.name}: {words}")
+        self.set_last_reported(process, ref, reported)
 
     def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
         """The region has answered an observation. Remember the true counts."""
@@ -88,13 +101,9 @@ class InvariantChecker(GroundTruth):
         for one in commits.one_commit_per_source(self, process):
             self.world.report("I7", f"{process.name}: {one}")
         view = self.view(process, ref)
-        words = [*reporting.report_errors(self, report, reported, view)]
-        words += reporting.generations_increase(
-            self.last_reported.get((process, ref.name)), reported
-        )
-        for one in words:
+        for one in reporting.report_errors(self, report, reported, view):
             self.world.report("I21", f"{process.name} of {ref.name}: {one}")
-        self.set_last_reported(process, ref, reported)
+        self._follow_conditions(process, ref, reported)
         view.pass_ended_at = self.world.now
         deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)
         for name in (str(one.instance).lower() for one in deleted):
