@@ -70,6 +70,8 @@ _ACTIONS_BY_TYPE = {
     InstallPatches: Action.INSTALL_PATCHES,
     SetUserData: Action.UPDATE,
 }
+_SET_UP_SECONDS = 3600.0
+"""Without ``evenkeel-set-up``, only older VMs count as set up (docs/concepts/overview.md, "Extensions")."""
 _UNTRACED = frozenset({tags.SERIALS, tags.RESERVED_AT, tags.REQUESTED, tags.MANAGER, tags.SET_UP})
 
 
@@ -145,12 +147,14 @@ class DisruptionChecker(InvariantChecker):
         return parse_progress(tag_values.joined(self.tags_of(ref), tags.ROLLOUT))
 
     def tags_wiped(self, ref: ScaleSetRef) -> None:
-        """A scale set has lost its tags: with them the highest serial number, and who has stopped a VM."""
+        """A scale set has lost its tags: with them the highest serial number, who has stopped a VM, and which new VMs were set up."""
         self.wiped.add(ref.name)
         self.deleted_by.clear()
         for one in self.members(ref):
             if one.life.phase in {Phase.STOPPING, Phase.STOPPED}:
                 self.stopped.pop(one.name, None)
+            if self.world.now - one.created_at <= _SET_UP_SECONDS:
+                self.without_extensions.discard(one.name.lower())
 
     def moment(self, ref: ScaleSetRef) -> Moment:
         """Return the fleet as it is now."""
