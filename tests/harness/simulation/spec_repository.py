@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.spec_text import DesiredFleet
 
 SECOND = "-copy"
@@ -108,12 +108,11 @@ class SpecRepository:
         for fleet in self.specs_of(commit).fleets:
             self.known[fleet.spec_digest] = fleet
 
-    def template_changed(self, fleet: str, fingerprint: str) -> bool:
-        """Whether a committed spec, even if truncated, had a template with this fingerprint that a fleet does not use now."""
-        own = (spec for spec in self.specs_of(self.now).fleets if spec.name == fleet)
-        now = [pool.template.document for spec in own for pool in spec.pools]
+    def template_changed(self, pool: Pool, fingerprint: str) -> bool:
+        """Whether a committed spec, even if truncated, had a template with this fingerprint other than that of a pool."""
         templates = [one.template for spec in self.known.values() for one in spec.pools]
-        return any(one.fingerprint == fingerprint and one.document not in now for one in templates)
+        now = pool.template.document
+        return any(one.fingerprint == fingerprint and one.document != now for one in templates)
 
     def digests_of(self, commit: Commit) -> frozenset[str]:
         """Return the digests of the specs in a commit."""

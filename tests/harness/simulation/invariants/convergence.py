@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
+from tests.harness.simulation.moments import pool_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from controller.engine.pass_report import PassReport
+    from controller.spec.values import Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
 
@@ -63,11 +65,19 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
         for one in report.plan.drift if report.plan else ():
             # A VM whose change in place was not completed names each of its templates.
             fingerprints = (one.fingerprint or "").split(">")
-            repository = truth.world.repository
-            changed = any(repository.template_changed(report.fleet, part) for part in fingerprints)
+            pool, repository = _pool_of(truth, report.fleet, one.instance), truth.world.repository
+            changed = pool is None or any(
+                repository.template_changed(pool, part) for part in fingerprints
+            )
             is_moved = one.instance.lower() in truth.moved | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"
+
+
+def _pool_of(truth: GroundTruth, fleet: str, name: str) -> Pool | None:
+    ref = next(ref for ref in truth.world.refs if ref.name == fleet)
+    spec, vm = truth.world.spec_of(ref), truth.record(ref, name)
+    return pool_of(spec, vm) if spec and vm else None
 
 
 def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
