@@ -14,6 +14,7 @@ from controller.core.disruption.budget import budget_of
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
@@ -58,9 +59,13 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         before = moved(counts, pool, target, origin)
         promise = _promises(context).broken_by_move(before, pool, origin, target)
         return refusal(context.topology, origin, promise, None) if promise else None
+    # A helper that works is kept while this VM does not, so waiting for it would never end.
+    waits = context.health[member.name] is Answer.YES
     return context.cached(
-        (obstacle, pool, origin),
-        lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
+        (obstacle, pool, origin, waits),
+        lambda facts: (
+            (_waits_for_helpers(facts, member) if waits else None) or _without_place(facts, member)
+        ),
     )
 
 
