@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _LEAD_MINUTES = 20
 """VMs are created or started at most this long before they must serve."""
+_SHORTEST_OFF_MINUTES = 30
 _DAY = 86_400.0
 
 
@@ -42,22 +43,25 @@ def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bo
     return bool(period["from"] + later <= at / 60 < (period["until"] or inf) - earlier)
 
 
-def _scheduled(world: World, pool: Pool, at: float) -> tuple[float, float]:
+def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
     """Return the lowest and the highest count that schedules leave at a time. Clocks may be wrong by a minute."""
-    rules, traits = pool.autoscale, world.options.traits
+    rules, traits, at = pool.autoscale, world.options.traits, moment.at
     if rules is None or not world.options.controllers:
         return 0, inf
     raised = max((schedule.min_replicas for schedule in rules.schedules), default=0)
     low = raised * _applies(traits.schedule, at, later=0, earlier=1)
-    if not (rules.off_hours and _applies(traits.off_hours, at, later=1, earlier=_LEAD_MINUTES)):
+    running = min((schedule.min_replicas for schedule in rules.off_hours), default=inf)
+    is_above = (recorded_count(pool, moment) or 0) > running
+    earlier = _LEAD_MINUTES + _SHORTEST_OFF_MINUTES * is_above
+    if not _applies(traits.off_hours, at, later=1, earlier=earlier):
         return low, inf
     raised *= _applies(traits.schedule, at, later=-_LEAD_MINUTES, earlier=-1)
-    return low, max(raised, rules.off_hours[0].min_replicas)
+    return low, max(raised, running)
 
 
-def _bounds(world: World, fleet: Fleet, pool: Pool, at: float) -> tuple[float, float] | None:
+def _bounds(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> tuple[float, float] | None:
     """Return the same with overrides; None if one may have ended: by the clock, by an edit, or with the tags."""
-    low, high = _scheduled(world, pool, at)
+    (low, high), at = _scheduled(world, pool, moment), moment.at
     overrides = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
     asked = next((found for found in overrides[::-1] if found.since <= at), None)
     if asked is None or at > asked.until + 60:
@@ -95,7 +99,7 @@ def count_keeps_its_bounds(
     written = replace(moments[-1], set_tags=change.request.tags)
     for pool in fleet.pools:
         *earlier, count = (_count(pool, moment) for moment in (*moments, written))
-        bounds = [_bounds(truth.world, fleet, pool, moment.at) for moment in moments]
+        bounds = [_bounds(truth.world, fleet, pool, moment) for moment in moments]
         if count is None or None in earlier or None in bounds:
             continue
         low = min(*earlier, *(low for low, _ in bounds))
@@ -111,7 +115,7 @@ def _count(pool: Pool, moment: Moment) -> int | None:
 
 def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator[str]:
     """I45: in the end, the count of a pool is what its spec, its load, its schedules and its override ask for."""
-    rules, count, bounds = pool.autoscale, _count(pool, now), _bounds(world, fleet, pool, now.at)
+    rules, count, bounds = pool.autoscale, _count(pool, now), _bounds(world, fleet, pool, now)
     if count is None or bounds is None:
         return
     least, most = pool.replicas, pool.replicas
@@ -123,6 +127,9 @@ def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator
             max(rules.min_replicas, min(need - need // 10, rules.max_replicas)),
             rules.max_replicas,
         )
+        # A single pass follows no schedule, but starts no VM against one.
+        if rules.off_hours and _applies(world.options.traits.off_hours, now.at, later=0, earlier=0):
+            least = min(least, rules.off_hours[0].min_replicas)
     low, high = bounds
     least, most = (min(max(number, low), high) for number in (least, most))
     if not least <= count <= most:
