@@ -165,10 +165,11 @@ def test_protected_vm_is_not_reimaged() -> None:
 
 def test_failed_adoption_deletes_nothing() -> None:
     """A scale-in that makes room for an adopted VM waits until that has got its tags."""
-    web = RunningFleet(replicas=2)
+    web = RunningFleet(replicas=2, template=template(health=None))
     web.scenario(foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "db", zone="3"),))
     web.skip(3)
-    web.edit(adopt=["db"])
+    web.edit(adopt=["db"], scaleIn={"remove": [vm(1)]})
+    web.missing = 1
     web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.SERVER_ERROR, times=2),))
     web.one_pass()
     web.approve()
