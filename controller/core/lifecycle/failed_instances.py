@@ -256,7 +256,7 @@ def _other_without_power_state(context: PlanningContext, failed_member: Member) 
     domain = context.topology.domain_of(failed_member)
     others = (
         one.name
-        for one in context.by_phase.active
+        for one in context.observed.owned
         if one.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and one.instance.power_state is PowerState.UNKNOWN
         and context.topology.domain_of(one) == domain

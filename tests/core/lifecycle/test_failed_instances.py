@@ -142,6 +142,15 @@ def test_unknown_power_states_prevent_deletion(state: dict[str, Any]) -> None:
     assert plan(a_fleet(3), observed(elsewhere), Memory(), NOW).victims == ("web-000002",)
 
 
+def test_removed_pool_shows_hidden_power_states() -> None:
+    """A provisioned VM without a power state prevents an inferred deletion also if its pool is no longer in the spec."""
+    first = a_member(1, "1", **NO_POWER_STATE)
+    instance = replace(first.instance, tags={**first.instance.tags, "evenkeel-pool": "old"})
+    members = [replace(first, instance=instance, pool="old"), a_member(2, "1", **WITHOUT_ERROR)]
+    made = plan(a_fleet(1), observed([*members, a_member(3, "2")]), Memory(), NOW)
+    assert not any(step.inferred for step in made.deletes)
+
+
 def test_unallocated_vm_needs_no_power_state() -> None:
     """A VM that was not allocated is deleted even if power states are missing."""
     members = [a_member(1, "1", **NO_POWER_STATE), a_member(2, "1", **NOT_ALLOCATED)]
