@@ -222,7 +222,8 @@ class DisruptionChecker(InvariantChecker):
         """Return the fleet before the faults, if since then only VMs that work were replaced, and it has as many again.
 
         Missing VMs are created wherever there is room, and a scale-in cannot always choose. A VM that was deleted first
-        may find no room for its successor; another one that waits beside its own successor does not fill that gap.
+        may get no successor that works; neither one that waits beside its own successor nor one that has never worked
+        fills that gap.
         """
         first, before = self._first_spreads.get(fleet.ref.name, (fleet, now))
         seen, name = self.world.record.sometimes, fleet.ref.name
@@ -239,6 +240,7 @@ class DisruptionChecker(InvariantChecker):
         is_complete = succeeded.isdisjoint(now.disruption_records) and (
             len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
         )
+        is_complete &= now.members.keys() <= worked
         # A warm VM is started in the zone that it has.
         has_scaled = (
             self.world.workload.extra or seen["deleted as ScaleIn"] or before.roles or now.roles

@@ -230,7 +230,8 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
     kept |= {
         one.instance
         for one in plan.disruptions
-        if one.stage is Stage.IN_PROGRESS and one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
+        if one.stage in {Stage.IN_PROGRESS, Stage.RESTORING}
+        if one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
     }
     idle = [
         one.name

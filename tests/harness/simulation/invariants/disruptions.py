@@ -302,8 +302,13 @@ def _being_updated(one: Disruption) -> set[str]:
         name
         for name, vm in one.moments[-1].vms.items()
         if name != one.vm.name and is_being_updated(vm)
-        if all(_is_working(moment.disruption_records.get(name)) for moment in one.moments)
+        if all(_is_updating(moment.disruption_records.get(name)) for moment in one.moments)
     }
+
+
+def _is_updating(record: DisruptionRecord | None) -> bool:
+    """A change in place is given up when the VM is marked for something else."""
+    return record is not None and record.action is Action.UPDATE and _is_working(record)
 
 
 def _is_working(record: DisruptionRecord | None) -> bool:

@@ -15,7 +15,6 @@ from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
     SPOT_PRICE,
     least_cost,
-    limits_of,
     pool_of,
     slot_number,
     version_in,
@@ -33,6 +32,7 @@ if TYPE_CHECKING:
     from tests.harness.simulation.invariants.disruptions import Disruption
     from tests.harness.simulation.moments import Moment
 
+_TAKING = frozenset({OldVmAction.DEALLOCATE, OldVmAction.STOP_TRAFFIC})
 _MAY_END_JOBS = frozenset({"Unhealthy", "Failed", "Tombstone", "PoolRemoved"})
 
 
@@ -81,8 +81,7 @@ def old_vms_stay_until_replaced(
 ) -> Iterator[str]:
     """I27: in a migration, an old VM is taken out of service only if enough old and new ones serve."""
     request = change.request
-    taking = {OldVmAction.DEALLOCATE, OldVmAction.STOP_TRAFFIC}
-    if not (isinstance(request, OldVmChange) and request.action in taking):
+    if not (isinstance(request, OldVmChange) and request.action in _TAKING):
         return
     name = request.vm.name
     serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
@@ -90,7 +89,9 @@ def old_vms_stay_until_replaced(
     serving |= {new for moment in moments for new in moment.serving}
     wanted = min(spec.replicas for spec in truth.world.specs_of(change.ref) if spec.replicas)
     wanted = min(wanted, len(truth.members(old_ref(change.ref))))
-    least = wanted - limits_of(fleet, None).missing
+    # Old VMs have no pool, so a percentage is of the whole fleet.
+    share = fleet.update.max_unavailable
+    least = wanted - (share.rounded_down(fleet.replicas) if share else 0)
     if all(moment.old_vms.get(name) for moment in moments) and len(serving) < least:
         yield f"{request.action} of {name}: only {sorted(serving)} serve, and the floor is {least}"
 
@@ -146,7 +147,7 @@ def large_edits_are_approved(
     """
     world = truth.world
     reasons = change.intent.reasons if change.intent and change.deletes else {}
-    is_old_vm = isinstance(change.request, OldVmChange) and change.request.action.value != "start"
+    is_old_vm = isinstance(change.request, OldVmChange) and change.request.action in _TAKING
     is_removal = is_old_vm or "ScaleIn" in reasons.values()
     is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
     if not is_removal or fleet.absent or world.approved(fleet):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import REPLACES
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from providers.base import Priority
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.options import Coordination
@@ -60,6 +60,13 @@ def served_vms_stay(truth: GroundTruth, change: Change) -> None:
             truth.world.report("I4", f"{name} has served, is {phase}, and is deleted as {reason}")
 
 
+def _stands_in(truth: GroundTruth, change: Change, name: str) -> bool:
+    """Whether a VM was created for another one that still exists, so that it is surplus without any edit."""
+    found = truth.record(change.ref, name)
+    originals = {found.tags.get(REPLACES), found.tags.get(SUBSTITUTE_FOR)} if found else set()
+    return any(vm.name in originals for vm in truth.active_members(change.ref))
+
+
 def side_effects_approved(truth: GroundTruth, change: Change) -> None:
     """I9: an edit that lowers no number deletes nothing without an approval: a pool was removed, or VMs were adopted."""
     intent = change.intent
@@ -79,7 +86,7 @@ def side_effects_approved(truth: GroundTruth, change: Change) -> None:
         pool = truth.pools.get(name.lower(), "")
         is_requested = requested[pool] > 0
         requested[pool] -= 1
-        adopts = pool in with_adopted and not is_requested
+        adopts = pool in with_adopted and not (is_requested or _stands_in(truth, change, name))
         is_side_effect = reason == "PoolRemoved" or (reason == "ScaleIn" and adopts)
         if is_side_effect and not truth.world.approved(intent.fleet):
             truth.world.report("I9", f"{name} is deleted as {reason} without an approval")
