@@ -37,6 +37,7 @@ class Ending:
     def __init__(self, world: World) -> None:
         self._world = world
         self._states: dict[str, object] = {}
+        self._counts_at_rest: dict[str, object] = {}
         self.changed_at: dict[str, float] = {}
         self.began = float("inf")
 
@@ -88,7 +89,8 @@ class Ending:
             found: dict[str, str | None] = {}
             for it in situations:
                 world.report_all("I38", outcomes.few_creations(it, self.began))
-                found[it.fleet.ref.name] = self._obstacle(it, earlier=any(found.values()))
+                holds_wave = any(found.values()) or situations[0].is_asleep
+                found[it.fleet.ref.name] = self._obstacle(it, earlier=holds_wave)
             if None not in found.values():
                 for it in situations:
                     self._check_rest(it, found[it.fleet.ref.name] or "")
@@ -111,7 +113,7 @@ class Ending:
         return outcomes.situation(world, fleet, now)
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
-        """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped."""
+        """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or is asleep."""
         world, ref = self._world, it.fleet.ref
         # A plan that was made while the windows were closed may not show all work.
         opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
@@ -142,6 +144,7 @@ class Ending:
     def _check_rest(self, it: Situation, obstacle: str) -> None:
         world = self._world
         world.record.hit(f"ended with {obstacle or 'all work done'}")
+        self._counts_at_rest[it.fleet.ref.name] = it.ranges
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
         world.report_all("I42", outcomes.costs_are_within_limit(it))
         world.report_all("I44", world.neighbour.losses())
@@ -229,8 +232,12 @@ class Ending:
     def _may_begin_work(self, ref: ScaleSetRef) -> bool:
         """Whether rebalancing waits for a refused size or a repeated creation, or a VM for the end of its quarantine.
 
-        A maintenance that Azure still offers after one attempt is tried again a day later.
+        A maintenance that Azure still offers after one attempt is tried again a day later. The autoscaler may have lowered a
+        count just before its daemon was stopped.
         """
+        ranges = self._situation(ref).ranges
+        if ranges != self._counts_at_rest.get(ref.name, ranges):
+            return True
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
         is_quarantined = any("@" in role for role in now.roles.values())

@@ -38,7 +38,7 @@ _NEED_NEW_TEMPLATE = frozenset(
         "Outdated",
     }
 )
-_LIMITS = ("cost", "zone_cap", "block", "migration")
+_LIMITS = ("cost", "zone_cap", "block", "migration", "off_hours")
 _ENOUGH_FOR_A_POOL = 3
 
 
@@ -116,6 +116,8 @@ class People:
                 self._release_strangers(ref)
             if obstacle == "CannotDeallocate":
                 self._let_adopted_vms_go(ref)
+            if again and obstacle == "AvailabilityUnknown":
+                self._replace_unfinished_vms(ref)
             if again and obstacle:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
@@ -123,7 +125,7 @@ class People:
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
                 world.events.correct_template(ref)
             elif again and obstacle and obstacle != "ApprovalNeeded":
-                self._make_room(ref)
+                self._make_room(world.refs[0] if obstacle == "Wave" else ref)
         self.approve_specs()
 
     def approve_specs(self) -> None:
@@ -197,6 +199,13 @@ class People:
                 edit = ForeignEdit(0, name, operation=PowerOperation.DEALLOCATE)
                 world.actors.edit_vm(now.vms[name], edit)
                 world.events.request(Action.REPLACE, ref, name)
+
+    def _replace_unfinished_vms(self, ref: ScaleSetRef) -> None:
+        """Replace old VMs that never got their extensions. If the scale set has lost its tags, they are taken to be set up."""
+        world, now = self._world, self._world.checker.moment(ref)
+        unfinished = now.members.keys() & now.healthy - now.proven
+        for name in sorted(unfinished) if ref.name in world.checker.wiped else ():
+            world.events.request(Action.REPLACE, ref, name)
 
     def _release_strangers(self, ref: ScaleSetRef) -> None:
         """Say that the VMs which others have created are not to be managed."""

@@ -115,9 +115,18 @@ class Situation:
     @property
     def has_surplus(self) -> bool:
         """Whether the spec wants fewer VMs than there are."""
-        pools = (len(self.members_of(pool)) > pool.replicas for pool in self.fleet.pools)
+        pools = (
+            len(self.members_of(pool)) > min(pool.replicas, most) for pool, _, most in self.ranges
+        )
         outside = (pool_of(self.fleet, vm) is None for vm in self.now.vms.values())
         return any(pools) or any(outside) or bool(self.now.old_vms)
+
+    @property
+    def is_asleep(self) -> bool:
+        """Whether a rollout cannot try its template, because a pool that keeps its disks has no VM running for now."""
+        idle = (self.now.rollout(pool) for pool, _, most in self.ranges if not most)
+        is_untried = any(found and found.state is State.ROLLING for found in idle)
+        return is_untried and self.fleet.scale_in.deallocates
 
     @property
     def cannot_spare_vm(self) -> bool:
