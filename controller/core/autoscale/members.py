@@ -74,11 +74,14 @@ def _is_down(context: PlanningContext, member: Member) -> bool:
 
 
 def _in_work(context: PlanningContext) -> Iterator[str]:
-    """Yield the VMs that Evenkeel is replacing, restarting or removing. One that a person has drained stays out of service."""
+    """Yield the VMs that Evenkeel is replacing, restarting or removing.
+
+    One that a person takes out of service counts only once that is done: a higher count would raise the floor, and undo it.
+    """
     selection = marking.select(context)
     if not context.fleet.is_frozen:
         yield from (candidate.member.name for candidate in selection.new)
-    yield from (work.member.name for work in selection.active if not work.record.is_by_person)
+    yield from (work.member.name for work in selection.active)
     records = context.disruption_records.items()
     yield from (name for name, record in records if record.reason in _LEAVING_SERVICE)
 

@@ -13,7 +13,7 @@ from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
-from controller.spec.values import Controller
+from controller.spec.values import Action, Controller
 from providers.errors import Forbidden
 from providers.middleware import Call, Change, Middleware
 from tests.harness.crash import Crash, CrashingProvider, When
@@ -324,3 +324,12 @@ def test_guard_checks_counts() -> None:
     assert guard.check(replace(web.fleet, is_frozen=True), observed, deleting, now) == (
         "a frozen fleet would get a change that adds no VM (Evicted)",
     )
+
+
+def test_requested_drain_precedes_its_makeup() -> None:
+    """A VM is added for one that a person drains only after the drain has begun, or the higher count would undo it."""
+    web = at(3)
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: web.sent("create"), 20)
+    assert web.kinds(vm(1)) == ["drain"], web.transcript()
