@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
+from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
@@ -143,3 +144,16 @@ def test_no_drain_while_room_is_made() -> None:
     web.missing = 1
     web.until(lambda: vm(1) not in web.vms)
     assert web.kinds(vm(1)) == ["drain", "delete"]
+
+
+def test_impossible_request_takes_no_place() -> None:
+    """A restart of the only VM of a pool waits for a person, and the rollout of another pool does not wait for it."""
+    spec = pools(front=2, back=1)
+    web = RunningFleet(**spec, update=quick(maxSurge=1))
+    (only,) = (name for name, found in web.vms.items() if found.tags[tags.POOL] == "back")
+    web.ask(only, action=Action.RESTART)
+    web.run(3)
+    web.spec["pools"][0]["template"] = template(NEW)
+    web.edit()
+    web.until(lambda: web.images == {NEW: 2, OLD: 1} and web.stalled, 40)
+    assert (web.sent("restart"), web.stalled) == ([], "Availability")
