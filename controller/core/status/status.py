@@ -168,7 +168,7 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
             _blocked_by(
                 "CapacityBlocked", _with_waits(plan), CAPACITY, "capacity blocks no change"
             ),
-            _blocked_by("Locked", plan.blocked, _LOCKS, "no lock or hold blocks a change"),
+            _blocked_by("Locked", _with_waits(plan), _LOCKS, "no lock or hold blocks a change"),
             _frozen(fleet, plan),
         ),
         sla=compute_sla(fleet, observed, running),

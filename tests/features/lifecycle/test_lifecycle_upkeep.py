@@ -243,6 +243,16 @@ def test_old_vms_expire() -> None:
     assert web.serving == {vm(4), vm(5), vm(6)}
 
 
+def test_locked_expiry_is_reported() -> None:
+    """The condition Locked is True while a lock keeps an expired VM."""
+    web = RunningFleet(replicas=1, update=quick(expireAfterDays=1))
+    web.lock(vm(1))
+    web.skip(25 * 60)
+    status = web.one_pass().status
+    assert status is not None
+    assert [one.status for one in status.conditions if one.type == "Locked"] == ["True"]
+
+
 @pytest.mark.slow
 def test_per_hour_covers_all_reasons() -> None:
     """L45: a rollout, rebalancing and expiry share ``perHour``, also if each pass is made by a new process."""
