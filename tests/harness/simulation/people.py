@@ -122,6 +122,8 @@ class People:
                 self._give_up_vms(ref, obstacle)
             self._undo_mistakes(ref)
             self._allow_zones_of_slots(ref)
+            if obstacle == "IdentityMismatch":
+                self._restore_pools(ref)
             if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
                 world.events.correct_template(ref)
             elif again and obstacle and obstacle != "ApprovalNeeded":
@@ -144,6 +146,14 @@ class People:
             traits = replace(before.traits, pools=desired.traits.pools)
             corrected = replace(desired, replicas=before.replicas, traits=traits, has_metrics=True)
             self._world.actors.commit_spec(corrected)
+
+    def _restore_pools(self, ref: ScaleSetRef) -> None:
+        """Put the pools that edits have removed back into the spec, without replicas."""
+        desired, pools = self._world.desired[ref.name], self._world.options.traits.pools
+        if removed := pools - desired.traits.pools:
+            shares = (*desired.numbers.values(), *[0] * removed)
+            traits = replace(desired.traits, pools=pools)
+            self._world.actors.commit_spec(replace(desired, shares=shares, traits=traits))
 
     def _allow_zones_of_slots(self, ref: ScaleSetRef) -> None:
         """Exclude no zone any longer, if the fleet reports that a slot can get no VM."""

@@ -294,6 +294,10 @@ def _successor_lacks_room(it: Situation) -> bool:
     )
 
 
+def _has_slot_without_pool(it: Situation) -> bool:
+    return any(tags.SLOT in vm.tags and not pool_of(it.fleet, vm) for vm in it.now.vms.values())
+
+
 def _has_strangers(it: Situation) -> bool:
     return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
 
@@ -319,7 +323,8 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "Overshoot": _is_locked,
     "CostLimit": lambda it: it.fleet.limits.max_hourly_cost is not None,
     "OldSet": lambda it: _old_set_is_gone(it) or not it.fleet.replicas,
-    **dict.fromkeys(("UnknownMember", "IdentityMismatch"), _has_strangers),
+    "UnknownMember": _has_strangers,
+    "IdentityMismatch": lambda it: _has_strangers(it) or _has_slot_without_pool(it),
     "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
     "OtherController": _has_other_controller,
     "TemplateUnknown": lambda it: it.world.may_lack_templates,
@@ -405,7 +410,8 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         is_ready &= it.remains | it.broken_warm <= {
             blocked.instance for blocked in report.plan.blocked
         }
-        if is_withheld or not is_ready or goes_on(report.plan) or _work_on_others(report.plan, ()):
+        has_work = _work_on_others(report.plan, _left_to_azure(it, report.plan))
+        if is_withheld or not is_ready or goes_on(report.plan) or has_work:
             return False
     return True
 
@@ -421,6 +427,18 @@ def goes_on(plan: Plan) -> bool:
     is_unconfirmed = any(blocked.reason is Prevented.OPEN_SERIAL for blocked in plan.blocked)
     steps = [step for step in plan.steps if step not in plan.held]
     return bool(steps or plan.creating or plan.leaving is not None or is_unconfirmed)
+
+
+def _left_to_azure(it: Situation, plan: Plan) -> set[str]:
+    """Return the voters whose maintenance is not started, and said so, because one of two is no majority."""
+    if it.fleet.quorum is None or len(it.now.members) != 2:
+        return set()
+    return {
+        work.instance
+        for work in plan.disruptions
+        if work.reason is Reason.MAINTENANCE and work.stage is Stage.PENDING
+        if work.waits and work.waits.reason is Prevented.QUORUM
+    }
 
 
 def _work_on_others(plan: Plan, left: Iterable[str]) -> bool:
