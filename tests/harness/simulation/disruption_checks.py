@@ -37,13 +37,14 @@ from tests.harness.simulation.moments import (
     pool_of,
     roles_of,
     slot_number,
+    version_in,
     with_fewest_vms,
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.rollout.progress import Progress
@@ -113,6 +114,7 @@ class DisruptionChecker(InvariantChecker):
         self.last_unhealthy: set[str] = set()
         self.began_to_work: dict[str, float] = {}
         self.images_that_worked: set[str] = set()
+        self.images_not_tried: set[str] = set()
         self.deletions_requested: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
@@ -166,6 +168,8 @@ class DisruptionChecker(InvariantChecker):
             self.began_to_work[name] = vms[name].created_at
             if ref == world.refs[0]:
                 self.images_that_worked.add(str(vms[name].image_version))
+        if world.options.traits.waves and ref == world.refs[0]:
+            self._note_untried_images(ref, vms)
         old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
         set_tags = self.tags_of(ref)
         return Moment(
@@ -180,6 +184,13 @@ class DisruptionChecker(InvariantChecker):
             roles=roles_of(vms.values(), set_tags),
             old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
         )
+
+    def _note_untried_images(self, ref: ScaleSetRef, vms: Collection[str]) -> None:
+        """A first wave without rollouts, or with only adopted VMs, gets no edit. Later waves begin, and are not stopped again."""
+        fleet = self.world.spec_of(ref)
+        are_all_adopted = bool(vms) and self.adopted.issuperset(map(str.lower, vms))
+        if fleet and (are_all_adopted or not fleet.update.is_given):
+            self.images_not_tried |= {version_in(pool).image for pool in fleet.pools}
 
     def is_operated(self, vm: InstanceRecord) -> bool:
         """Whether a restart or the like that a controller has requested is in progress."""

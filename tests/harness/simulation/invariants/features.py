@@ -134,7 +134,7 @@ def waves_keep_their_order(
     )
     in_use = {version_of(vm).image for vm in moments[0].vms.values()}
     is_new = in_use and image not in in_use
-    if is_waiting and is_new and image not in truth.images_that_worked:
+    if is_waiting and is_new and image not in truth.images_that_worked | truth.images_not_tried:
         yield f"{request.name} gets image {image}, which has not worked in the first wave"
 
 
