@@ -108,6 +108,14 @@ def test_present_removes_the_mark() -> None:
     assert len(live_members(provider.region, REF)) == 3
 
 
+def test_creations_bring_no_mark_back() -> None:
+    """A pass that removes the mark and reserves numbers for new VMs leaves no mark."""
+    provider = converged_provider(web(3))
+    one_pass(absent_fleet(), provider)
+    assert summarize(one_pass(web(4), provider).outcomes)[:2] == ["mark +", "reserve +"]
+    assert tags.TOMBSTONE not in set_tags(provider)
+
+
 def test_refused_mark_starts_no_delay() -> None:
     """If the mark could not be written, the delay starts with the next successful one."""
     provider = converged_provider(web(3), fail(Call.PUT_GROUP, CallFailure.FORBIDDEN))

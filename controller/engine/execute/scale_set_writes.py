@@ -284,8 +284,11 @@ def _with_scale_set(observed: Observed, scale_set: ScaleSet) -> Observed:
 
 
 def _reservation_tags(work: ExecutionContext, progress: Progress) -> Mapping[str, str]:
+    # The observed tags would undo what this pass has written, such as the removal of the deletion mark.
+    latest = progress.scale_set
+    observed = _with_scale_set(work.observed, latest) if latest else work.observed
     return scale_set_tags.with_reservation(
-        work.fleet, work.observed, work.plan, progress.memory, work.clock.now
+        work.fleet, observed, work.plan, progress.memory, work.clock.now
     )
 
 
