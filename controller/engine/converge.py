@@ -268,7 +268,8 @@ class _Progress:
         ends = [end for end in plan.continues_at if end > report.ended_at]
         if _waits_for_window(plan, deadline):
             return True
-        if _waits_for_gate(report, plan) or (_any_before(ends, deadline) and will_change(plan)):
+        goes_on = (plan.awaits_start or _any_before(ends, deadline)) and will_change(plan)
+        if goes_on or _waits_for_gate(report, plan):
             return False
         if plan.obstacles:
             return self._is_blocked(report, plan, deadline)

@@ -477,6 +477,11 @@ class Plan:
         return tuple(one for one in self.blocked if not one.optional)
 
     @property
+    def awaits_start(self) -> bool:
+        """Whether a VM is starting, and has time left for that."""
+        return any(found.is_starting and found.since for found in self.not_available.values())
+
+    @property
     def continues_at(self) -> tuple[datetime, ...]:
         """The times that rollouts, drains and repairs wait for."""
         ends = {one.waits.until for one in self.disruptions if one.waits and one.is_outstanding}

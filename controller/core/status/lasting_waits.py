@@ -16,6 +16,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -156,6 +157,8 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PROMISES}
     ends = (*plan.continues_at, *(blocked.until for blocked in plan.obstacles))
     yield from (end for end in ends if end and end not in retries)
+    # A VM counts again when its unanswered delete request can no longer arrive.
+    yield from (sent + LATE_REQUEST for _, sent in context.memory.unanswered_deletes if sent)
     if not _only_tries_again(context, plan):
         # Work that has just begun gets time.
         streaks = read_pace(context.observed).streaks

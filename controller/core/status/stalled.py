@@ -104,10 +104,9 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
 
 def _may_free_room(plan: Plan) -> bool:
     """Whether a VM is being deleted or drained for that, or a new one is about to serve, so that another may go."""
-    is_starting = any(found.is_starting for found in plan.not_available.values())
     in_flight = (work for work in plan.disruptions if work.is_in_flight)
     is_draining = any(work.action is Action.REPLACE for work in in_flight)
-    return bool(plan.deleting or is_draining or plan.creating or is_starting)
+    return bool(plan.deleting or is_draining or plan.creating or plan.awaits_start)
 
 
 def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:

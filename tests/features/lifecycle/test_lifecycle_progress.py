@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -10,11 +11,13 @@ from typing import Any
 
 import pytest
 
+from controller.core.context.pending_deletions import note_unanswered_deletes
 from controller.core.model.disruptions import Disruption, Stage
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.model.tags import DISRUPTIONS
+from controller.core.model.tags import DISRUPTIONS, POOL
 from controller.core.plan import observe_context
 from controller.core.status.lasting_waits import find_lasting_wait
+from controller.engine.converge import EndReason, converge
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, Priority
 from providers.simulated.world.scenario import (
@@ -279,6 +282,31 @@ def test_own_changes_stall_nothing(spec: dict[str, Any], edit: dict[str, Any]) -
         web.skip(0.25)
         web.one_pass()
         assert (web.stalled, web.minute < 60) == (None, True), web.said
+
+
+@pytest.mark.parametrize(
+    ("startup", "edit"), [(200, pools(old=1, new=1)), (900, pools(old=2, new=1))]
+)
+def test_command_waits_for_a_start(startup: int, edit: dict[str, Any]) -> None:
+    """``--until-converged`` waits for a new VM within its progress deadline, and for the scale-in that needs it."""
+    web = RunningFleet(update={"progressDeadlineMinutes": 20}, **pools(old=2, new=0))
+    web.scenario(startup=startup)
+    web.skip(30)
+    web.edit(**edit)
+    passes = converge(
+        [web.fleet], web.provider, web.region.clock, timeout_seconds=3600, on_pass=lambda _: None
+    )
+    assert asyncio.run(passes).end is EndReason.CONVERGED
+
+
+def test_unanswered_deletion_stalls_nothing() -> None:
+    """A scale-in that waits until the delete request for another VM can no longer arrive is not stalled."""
+    web = RunningFleet(**pools(old=1, new=1))
+    web.edit(**pools(old=0, new=1))
+    staying = [name for name, found in web.vms.items() if found.tags[POOL] == "new"]
+    web.memory = note_unanswered_deletes(web.memory, staying, web.region.clock.now)
+    web.one_pass()
+    assert (web.waits, web.stalled) == ({"Availability"}, None)
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
