@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tomllib
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -20,6 +23,7 @@ HERE = Path(__file__).parent
 CASES = sorted(file.parent for file in HERE.glob("*/case.toml"))
 PROMTOOL = ROOT / ".venv" / "prometheus" / "usr" / "bin"
 LIMIT_SECONDS = 120
+PORTS = ("PORT1", "PORT2", "PORT3", "PORT4")
 
 
 def cases() -> list[object]:
@@ -57,13 +61,28 @@ def environment(home: Path) -> dict[str, str]:
     }
 
 
+@pytest.fixture
+def ports() -> Iterator[dict[str, str]]:
+    """Variables with free ports. These stay bound but do not listen, so that a server can take them and nothing else gets them."""
+    with contextlib.ExitStack() as stack:
+        found = {}
+        for name in PORTS:
+            reserved = stack.enter_context(socket.socket())
+            reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            reserved.bind(("127.0.0.1", 0))
+            found[name] = str(reserved.getsockname()[1])
+        yield found
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("folder", "case"), cases())
-def test_situation(folder: Path, case: dict[str, object], tmp_path: Path) -> None:
+def test_situation(
+    folder: Path, case: dict[str, object], tmp_path: Path, ports: dict[str, str]
+) -> None:
     """The commands of a situation show what a user expects."""
     shutil.copytree(folder, tmp_path / "work", symlinks=True)
     (tmp_path / "work" / "case.toml").unlink()
-    variables = environment(tmp_path)
+    variables = environment(tmp_path) | ports
     needs = str(case.get("needs", "sh"))
     if shutil.which(needs, path=variables["PATH"]) is None:
         pytest.skip(f"situations that need {needs} were left out: it is not installed")
@@ -80,8 +99,22 @@ def test_situation(folder: Path, case: dict[str, object], tmp_path: Path) -> Non
     print(case["why"], output, sep="\n\n")
     assert "Traceback (most recent call last)" not in output
     assert "internal error" not in output.lower()
+    assert "gave up waiting" not in output
     assert done.returncode == case.get("exit", done.returncode)
     assert unmet(case, output) == []
+
+
+def test_no_fixed_ports_or_waits() -> None:
+    """No situation names a port, and only one sleeps outside of a loop that waits for a condition."""
+    wrong = []
+    for folder in CASES:
+        commands = tomllib.loads((folder / "case.toml").read_text(encoding="utf-8"))["run"]
+        without_loops = re.sub(r"(?s)\b(for i in \$\(seq|until )\b.*?\bdone\b", "", commands)
+        fixed = re.findall(r"(?:(?://|--listen )127\.0\.0\.1:|--port )[1-9]\d{3,}", commands)
+        fixed += re.findall(r"\bsleep [\d.]+", without_loops)
+        wrong += [f"{folder.name}: {one}" for one in fixed]
+    # `evenkeel wait` prints nothing before it ends, so nothing shows that it has begun.
+    assert wrong == ["wait-ends-with-0-when-the-daemon-restarts: sleep 3"]
 
 
 def unmet(case: dict[str, object], output: str) -> list[str]:

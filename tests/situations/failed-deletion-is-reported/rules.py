@@ -1,8 +1,9 @@
 """Azure accepts the deletion (202), and its operation fails a moment later: the VM stays, and the operation says why."""
 
+import os
 from collections.abc import Callable
 
-HERE = "http://127.0.0.1:22071/subscriptions/00000000-0000-0000-0000-000000000000/providers/Microsoft.Compute/locations/westeurope/operations/42?api-version=2024-07-01"
+HERE = f"http://127.0.0.1:{os.environ['PORT2']}/subscriptions/00000000-0000-0000-0000-000000000000/providers/Microsoft.Compute/locations/westeurope/operations/42?api-version=2024-07-01"
 FAILED = b'{"status": "Failed", "error": {"code": "OperationNotAllowed", "message": "Disk web-000003_OsDisk_1 is being exported and cannot be deleted. End the export (SAS access) first."}}'
 
 

@@ -3,7 +3,9 @@
 import http.client
 import http.server
 import json
+import sys
 
+PORT, EMULATOR_PORT = map(int, sys.argv[1:])
 TEXT = "the handler exited with code 1"
 SECRETS = (
     'download failed: {"fileUris":["https://acc.blob.core.windows.net/c/f.sh?sv=2026-01-01'
@@ -20,14 +22,14 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     def answer(self) -> None:
         """Answer one request."""
         body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-        emulator = http.client.HTTPConnection("127.0.0.1", 24541, timeout=20)
+        emulator = http.client.HTTPConnection("127.0.0.1", EMULATOR_PORT, timeout=20)
         emulator.request(self.command, self.path, body, dict(self.headers))
         response = emulator.getresponse()
         text = response.read().replace(TEXT.encode(), json.dumps(SECRETS)[1:-1].encode())
         self.send_response(response.status)
         for name, value in response.getheaders():
             if name.lower() not in ("content-length", "transfer-encoding", "connection"):
-                self.send_header(name, value.replace(":24541", ":24540"))
+                self.send_header(name, value.replace(f":{EMULATOR_PORT}", f":{PORT}"))
         self.send_header("Content-Length", str(len(text)))
         self.end_headers()
         self.wfile.write(text)
@@ -38,4 +40,4 @@ class Proxy(http.server.BaseHTTPRequestHandler):
         """Print nothing."""
 
 
-http.server.ThreadingHTTPServer(("127.0.0.1", 24540), Proxy).serve_forever()
+http.server.ThreadingHTTPServer(("127.0.0.1", PORT), Proxy).serve_forever()
