@@ -9,21 +9,21 @@ from tests.harness.fleet_life import FleetLife
 from tests.harness.rollout_life import RolloutLife
 from tests.harness.simulation.bugs.bug import Bug, apply_bug
 from tests.harness.simulation.planted import planted
-from tests.harness.thorough import THOROUGH
+from tests.harness.thorough import THOROUGH, one_in
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 20, 20))
 def test_fleets_keep_serving(first: int) -> None:
     """No life of a small fleet breaks a rule."""
-    found = {seed: FleetLife(seed).run() for seed in range(first, first + 20)}
+    found = {seed: FleetLife(seed).run() for seed in one_in(5, range(first, first + 20))}
     assert {seed: what for seed, what in found.items() if what} == {}
 
 
 @pytest.mark.slow
 def test_large_fleets_keep_serving() -> None:
     """Nor does one of a fleet with up to 200 VMs, whose large deletions need approvals."""
-    found = {seed: FleetLife(seed, largest=60).run() for seed in range(100 if THOROUGH else 2)}
+    found = {seed: FleetLife(seed, largest=60).run() for seed in one_in(100, range(100))}
     assert {seed: what for seed, what in found.items() if what} == {}
 
 
@@ -31,7 +31,7 @@ def test_large_fleets_keep_serving() -> None:
 @pytest.mark.parametrize("first", range(0, 400 if THOROUGH else 20, 20))
 def test_fleets_serve_during_rollouts(first: int) -> None:
     """Nor does one whose rollouts are paused, restarted and suspended."""
-    found = {seed: RolloutLife(seed).run() for seed in range(first, first + 20)}
+    found = {seed: RolloutLife(seed).run() for seed in one_in(5, range(first, first + 20))}
     assert {seed: what for seed, what in found.items() if what} == {}
 
 

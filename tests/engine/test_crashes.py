@@ -39,8 +39,8 @@ pytestmark = pytest.mark.slow
 
 LAG = 40.0
 """Longer than a pass and its restart, so that every second observation is outdated."""
-LAGS = [pytest.param(0.0, marks=pytest.mark.slow), LAG]
-"""A list that lags is the harder case; the other one is part of the long run."""
+LAGS = one_in(2, [LAG, 0.0])
+"""A list that lags is the harder case; the other one is part of ``make thorough``."""
 
 
 def run_until_crash(fleet: Fleet, provider: SimulatedProvider, at: int, when: When) -> bool:
@@ -164,9 +164,9 @@ def test_two_crashes_in_a_row(
 ) -> None:
     """Two crashes in a row, at any two changes, have no other effect than one.
 
-    ``make test`` tries every eleventh pair, with different pairs for lists that lag.
+    ``make test`` tries every eleventh pair.
     """
-    for one, two in one_in(11, PAIRS, int(lag > 0)):
+    for one, two in one_in(11, PAIRS, 1):
         start = converged_copy(before, lag) if before else a_provider(list_lag=lag)
         provider, watch = watched_provider(start)
         run_until_crash(web(after), provider, one, first)
@@ -182,7 +182,7 @@ def test_two_crashes_in_a_row(
 @pytest.mark.parametrize("when", WHENS)
 def test_spec_changes_after_a_crash(when: When) -> None:
     """If the spec was edited after the crash, the new number is reached directly."""
-    for at in range(1, 9):
+    for at in one_in(3, range(1, 9)):
         provider, watch = watched_provider(converged_copy(4, LAG, spot=Spot(0, 50)))
         run_until_crash(half_spot(8), provider, at, when)
         check_aftermath(half_spot(2), provider)
@@ -192,9 +192,7 @@ def test_spec_changes_after_a_crash(when: When) -> None:
 
 @pytest.mark.parametrize(("before", "after"), SIZES)
 @pytest.mark.parametrize("lag", LAGS)
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in one_in(3, range(1, 8)))]
-)
+@pytest.mark.parametrize("seed", one_in(4, range(8)))
 def test_two_controllers_at_once(before: int, after: int, lag: float, seed: int) -> None:
     """Two processes that change the fleet at the same time, in any order, create and delete no VM too many."""
     start = converged_copy(before, lag) if before else a_provider(list_lag=lag)

@@ -177,7 +177,7 @@ def check_run(random_run: RandomRun) -> None:
     assert watch.running[-1] == fleet.replicas or done.end is EndReason.BLOCKED
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", one_in(5, range(5)))
 def test_no_name_is_used_twice(seed: int) -> None:
     """If only the controller deletes VMs, no name is used twice, whatever else happens."""
     random_run = random_faults(seed, evictions=False)
@@ -185,16 +185,16 @@ def test_no_name_is_used_twice(seed: int) -> None:
     assert random_run.watch.reused == set()
 
 
-@pytest.mark.parametrize("seed", range(100, 105))
+@pytest.mark.parametrize("seed", one_in(5, range(100, 105)))
 def test_evictions_cause_no_extra_vm(seed: int) -> None:
     """With evictions too, there is never a VM too many, and the fleet converges."""
     check_run(random_faults(seed, evictions=True))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", one_in(3, range(1000, 1440, 20)))
+@pytest.mark.parametrize("first", one_in(7, range(1000, 1440, 20)))
 def test_many_random_runs(first: int) -> None:
-    """The same for 8 seeds, with ``make thorough`` for 440. A failing seed is printed."""
+    """The same for 4 seeds, with ``make thorough`` for 440. A failing seed is printed."""
     for seed in one_in(20, range(first, first + 20), first // 20 % 2):
         print(f"seed {seed}")
         random_run = random_faults(seed, evictions=seed % 2 == 0)

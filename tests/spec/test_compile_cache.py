@@ -8,6 +8,7 @@ import pytest
 
 from controller.spec.compile import CompileCache, compile_specs
 from controller.spec.yaml.source import FileRefusedError, SourceFile
+from tests.harness.thorough import one_in
 from tests.spec.spec_texts import WEB
 
 WITH_FILE = WEB.replace("    os: Linux", "    os: Linux\n    userData: {file: first.sh}")
@@ -26,7 +27,7 @@ def a_file(random: Random, number: int) -> SourceFile:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", one_in(5, range(20)))
 def test_cache_does_not_change_results(seed: int) -> None:
     """Edits, errors, duplicate fleets, deleted files and changed user data give the same result with a cache."""
     random = Random(seed)

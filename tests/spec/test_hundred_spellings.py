@@ -14,6 +14,7 @@ from controller.spec.yaml.nodes import to_python
 from controller.spec.yaml.syntax import compose
 from tests.harness.builders import NOW, observed
 from tests.harness.source_files import ROOT
+from tests.harness.thorough import one_in
 from tests.spec.other_spellings import written_again
 from tests.spec.spec_texts import compiled
 
@@ -37,6 +38,6 @@ def test_hundred_spellings_have_one_plan(name: str) -> None:
     assert root is not None
     expected = plan_of(text)
     assert expected.steps
-    for seed in range(SPELLINGS):
+    for seed in one_in(5, range(SPELLINGS)):
         content = written_again(to_python(root), Random(f"{name} {seed}"))
         assert plan_of(content) == expected, f"seed {seed}"

@@ -12,6 +12,7 @@ from aiohttp import ClientSession, ClientTimeout
 
 from tests.engine.reconcile_setup import run
 from tests.harness.fakes.browser import served
+from tests.harness.thorough import one_in
 from tests.web.region_clock import SteppedClock
 from tests.web.state_setup import mixed_fleets, named_fleet
 
@@ -66,7 +67,9 @@ def test_pages_accept_only_get(method: str) -> None:
     assert [status for status, _, _ in found] == [405] * 3
 
 
-@pytest.mark.parametrize("path", ["/", "/fleets/web", "/fleets/web/web-000001", "/fleets/web/no"])
+@pytest.mark.parametrize(
+    "path", one_in(2, ["/", "/fleets/web", "/fleets/web/web-000001", "/fleets/web/no"], 1)
+)
 def test_links_keep_a_path_prefix(path: str) -> None:
     """Behind a proxy that adds a prefix to all paths, each link, form and file of a page is found."""
     prefix = "http://ops.example/tools/evenkeel"

@@ -37,9 +37,9 @@ from tests.harness.builders import (
 )
 from tests.harness.random_fleets import created_member
 from tests.harness.spread_oracle import Place
-from tests.harness.thorough import one_in
+from tests.harness.thorough import THOROUGH, one_in
 
-CASES = 250
+CASES = 250 if THOROUGH else 80
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in one_in(5, range(1, 6)))]
 PRIORITIES = tuple(Priority)
 REGULAR = Priority.REGULAR

@@ -13,6 +13,7 @@ from controller.core.requeue.read_budget import (
     list_pages,
 )
 from controller.core.requeue.schedule import Resync, Urgency
+from tests.harness.thorough import one_in
 
 
 def test_few_fleets_keep_the_resync_interval() -> None:
@@ -38,7 +39,7 @@ def test_pages_of_a_list(members: int, pages: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", one_in(5, range(5)))
 def test_observations_keep_to_their_shares(seed: int) -> None:
     """Resyncs use at most a fifth of Azure's bucket, and all observations together at most half."""
     print(f"seed {seed}")

@@ -29,7 +29,7 @@ from tests.harness.builders import (
     a_pool,
     observed,
 )
-from tests.harness.thorough import THOROUGH
+from tests.harness.thorough import one_in
 
 FAMILIES = {D2S: "standardDSv5Family", D2AS: "standardDASv5Family"}
 HEALTH_STATES: Sequence[Mapping[str, Any]] = [{}, {"health": Health.UNHEALTHY}]
@@ -100,10 +100,10 @@ def lost(fleet: Fleet, seen: Observed, victims: Sequence[str], answers: set[Answ
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(0, 20_000 if THOROUGH else 400, 200))
+@pytest.mark.parametrize("first", one_in(100, range(0, 20_000, 200)))
 def test_edits_leave_enough_serving_vms(first: int) -> None:
     """With all approvals, at most one in twenty VMs is missing, and the guard accepts the plan."""
-    for seed in range(first, first + 200):
+    for seed in one_in(2, range(first, first + 200)):
         fleet, seen = random_edit(seed)
         needed = plan(fleet, seen, Memory(), NOW).approval
         fleet = replace(fleet, approval=needed.token if needed else None)

@@ -18,6 +18,7 @@ from controller.engine.audit.hash_chain import (
     next_record,
     read_record,
 )
+from tests.harness.thorough import one_in
 
 RECORDS = 12
 
@@ -58,7 +59,7 @@ def test_unmodified_chain_has_no_breaks() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", range(RECORDS))
+@pytest.mark.parametrize("number", one_in(4, range(RECORDS)))
 def test_modified_byte_is_found(number: int) -> None:
     """If any single byte of a record is changed, removed or repeated, the chain has a break there."""
     lines = a_chain()

@@ -29,6 +29,7 @@ from controller.engine.audit.trail_files import (
 from controller.engine.audit.trail_reader import verify_trail
 from controller.engine.system.host import Host
 from tests.engine.audit.trails import a_trail, an_intent, bodies, kinds, written
+from tests.harness.thorough import one_in
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -182,7 +183,7 @@ def test_missing_end_stops_the_trail(tmp_path: Path) -> None:
     """If its end is missing, a trail accepts no record, wherever it was cut off."""
     path = written(tmp_path / "audit.jsonl", count=3)
     whole = path.read_bytes()
-    for cut in range(1, len(whole)):
+    for cut in one_in(5, range(1, len(whole))):
         path.write_bytes(whole[:cut])
         trail = a_trail(path)
         problem = trail.problem()

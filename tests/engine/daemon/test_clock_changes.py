@@ -12,6 +12,7 @@ from controller.engine.system.trusted_clock import SETTLED_SECONDS
 from tests.engine.daemon.service_setup import ServiceSetup, run_service
 from tests.harness.builders import NOW
 from tests.harness.fakes.daemon_process import write_spec
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -59,7 +60,7 @@ def test_clock_jump_during_a_scale_out(tmp_path: Path, jump: timedelta, directio
     assert (setup.state("web").report.ended_at - NOW > HOURS) is (direction == "forward")  # type: ignore[union-attr]
 
 
-@pytest.mark.parametrize("jump", [HOURS, -HOURS])
+@pytest.mark.parametrize("jump", one_in(2, [HOURS, -HOURS]))
 def test_clock_jump_does_not_affect_idle_fleet(tmp_path: Path, jump: timedelta) -> None:
     """An idle fleet is not changed after a jump: no VM counts as old, hanging or expired."""
     write_spec(tmp_path / "specs", "web", 6)

@@ -16,6 +16,7 @@ from providers.base import PowerOperation
 from providers.errors import Forbidden, Transient
 from tests.engine.daemon.daemon_setup import accepted_specs, fleet_named, run_daemon
 from tests.engine.daemon.test_daemon import with_empty_sets
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -145,7 +146,9 @@ def test_fleet_with_repair_keeps_its_passes() -> None:
     watch(story, repair=Repair(grace_minutes=10))
 
 
-@pytest.mark.parametrize("error", [Forbidden("Denied", "no role"), Transient("Down", "no answer")])
+@pytest.mark.parametrize(
+    "error", one_in(2, [Forbidden("Denied", "no role"), Transient("Down", "no answer")])
+)
 def test_without_summaries(error: Exception) -> None:
     """If summaries fail, that is logged once, they are tried less often, and a resync finds the lost VM."""
 

@@ -13,6 +13,7 @@ from controller.engine.hooks.hook_runners import DoneHooks
 from controller.sources.plain_source import STEP_SECONDS
 from tests.engine.daemon.service_setup import ReadingClock, ServiceSetup, run_service
 from tests.harness.fakes.daemon_process import write_spec
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -104,7 +105,7 @@ def _append(setup: ServiceSetup, text: str) -> None:
     setup.service.rescan()
 
 
-@pytest.mark.parametrize("seconds", [6, 50])
+@pytest.mark.parametrize("seconds", one_in(2, [6, 50], 1))
 def test_copy_that_continues_with_other_files(tmp_path: Path, seconds: int) -> None:
     """The first part of a file deletes nothing while its rest cannot be accepted, because other files are still being copied."""
     clock = _CopyingClock()

@@ -73,7 +73,7 @@ def test_new_process_gets_its_share() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", one_in(3, range(3)))
 def test_crashed_daemon_is_replaced_within_a_minute(seed: int) -> None:
     """When one of two or three processes crashes, the others have all its shards within a minute."""
 
@@ -299,7 +299,7 @@ class AlwaysFailing(random.Random):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", one_in(2, range(2)))
 def test_store_failures_never_allow_two_writers(seed: int) -> None:
     """With slow, lost and failed requests and crashes, no process writes without its lease."""
     asyncio.run(check_storm(world(seed)))
@@ -307,8 +307,8 @@ def test_store_failures_never_allow_two_writers(seed: int) -> None:
 
 @pytest.mark.slow
 def test_many_store_failures() -> None:
-    """The same for five more seeds, with ``make thorough`` for thirty."""
-    for seed in one_in(6, range(6, 36)):
+    """The same for two more seeds, with ``make thorough`` for thirty."""
+    for seed in one_in(15, range(6, 36)):
         asyncio.run(check_storm(world(seed)))
 
 

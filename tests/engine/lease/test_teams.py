@@ -228,7 +228,7 @@ async def live(teams: Teams) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", one_in(3, range(4)))
 def test_each_fleet_has_one_manager(seed: int) -> None:
     """However processes come, go and crash, no two may change a fleet, and in the end one that knows it may."""
     teams = Teams(seed, faults=0.1 * (seed % 2))
@@ -238,6 +238,6 @@ def test_each_fleet_has_one_manager(seed: int) -> None:
 @pytest.mark.slow
 def test_many_histories_of_teams() -> None:
     """The same for more seeds, with ``make thorough`` for all."""
-    for seed in one_in(17, range(10, 60)):
+    for seed in one_in(50, range(10, 60), 1):
         teams = Teams(seed, faults=0.1 * (seed % 3))
         run_in_time_of(teams.clock, live(teams))

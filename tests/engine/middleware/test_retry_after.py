@@ -21,6 +21,7 @@ from tests.engine.daemon.daemon_setup import (
     run_daemon,
 )
 from tests.engine.reconcile_setup import a_provider
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -97,7 +98,7 @@ class ThrottlingProvider(RecordingProvider):
         return await call_next()
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", one_in(4, range(4)))
 def test_waiting_creations_respect_retry_after(seed: int) -> None:
     """A creation that waits in the slow start is not sent if another one of its fleet is throttled meanwhile."""
     print(f"seed {seed}")

@@ -81,9 +81,9 @@ def test_all_kinds_of_crash_points(lock_mode: LockMode) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("group", range(GROUPS))
+@pytest.mark.parametrize("group", one_in(3, range(GROUPS)))
 def test_crashes_in_all_stories(group: int) -> None:
-    """Some crashes in every tenth story cause no error, alternating the lock mode; ``make thorough`` runs all stories and modes."""
+    """Some crashes in a few stories cause no error, alternating the lock mode; ``make thorough`` runs all stories and modes."""
     slugs = one_in(10, SLUGS[group::GROUPS], group % 2)
     results = [
         one
@@ -101,7 +101,7 @@ def test_chosen_stories_exist() -> None:
     assert set(PAIRED) <= set(SLUGS)
 
 
-@pytest.mark.parametrize("lock_mode", LockMode)
+@pytest.mark.parametrize("lock_mode", one_in(2, list(LockMode)))
 def test_forked_crash_has_the_same_result(lock_mode: LockMode) -> None:
     """A crash in a forked process has the same result as one in a run from the beginning."""
     (slug, *_) = SHORT

@@ -27,6 +27,7 @@ from tests.engine.audit.trails import written
 from tests.formats.example_documents import web
 from tests.harness.builders import NOW, a_catalog, members_in, observed
 from tests.harness.fuzz.mutations import mutate
+from tests.harness.thorough import one_in
 
 SEED = int(os.environ.get("EVENKEEL_SEED", "20261125"))
 DOCUMENT_CHANGES, TRAIL_CHANGES = 1000, 300
@@ -70,7 +71,7 @@ def test_mutated_documents(number: int) -> None:
     """A changed observation or plan is used, or rejected with a message."""
     print(f"EVENKEEL_SEED={SEED}")
     random = Random(SEED)
-    for _ in range(DOCUMENT_CHANGES):
+    for _ in one_in(5, range(DOCUMENT_CHANGES)):
         read_all(mutate(DOCUMENTS[number], random).decode("utf-8", "surrogateescape"))
 
 

@@ -11,10 +11,11 @@ import pytest
 from tests.harness.fuzz.mutations import mutate, seed_texts
 from tests.harness.fuzz.properties import check_both_parsers, check_spec
 from tests.harness.fuzz.run import CORPUS, Target, fuzz_unguided
+from tests.harness.thorough import THOROUGH
 
 SEED = int(os.environ.get("EVENKEEL_SEED", "20261125"))
 SAVED = sorted((CORPUS / "specs").iterdir())
-EXECUTIONS = 3000
+EXECUTIONS = 3000 if THOROUGH else 500
 
 
 @pytest.mark.parametrize("path", SAVED, ids=lambda path: path.name)

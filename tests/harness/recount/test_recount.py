@@ -43,7 +43,7 @@ def first_contradiction(seeds: Iterable[int]) -> str:
 @pytest.mark.slow
 def test_numbers_are_true_on_all_surfaces() -> None:
     """Text, Markdown, JSON, exit status, conditions, metrics and page show what the VMs and the spec really are."""
-    assert first_contradiction(one_in(50, STATES)) == ""
+    assert first_contradiction(one_in(100, STATES)) == ""
 
 
 FAULTS: Mapping[str, Bug] = {
@@ -124,7 +124,7 @@ FAULTS: Mapping[str, Bug] = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", one_in(4, list(FAULTS)))
 def test_false_numbers_are_found(fault: str) -> None:
     """A fault of this kind in the product is found within a few hundred states."""
     with apply_bug(FAULTS[fault]):

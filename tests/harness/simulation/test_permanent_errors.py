@@ -11,6 +11,7 @@ from tests.harness.simulation.bugs.scripts import DENIED_SECONDS, one_fleet_is_d
 from tests.harness.simulation.options import Coordination, Options
 from tests.harness.simulation.request_rates import FIRST_TRIES
 from tests.harness.simulation.world import failure_report, simulate
+from tests.harness.thorough import one_in
 
 _QUIET = quiet_options(DENIED_SECONDS + 300, fleets=2)
 
@@ -18,15 +19,18 @@ _QUIET = quiet_options(DENIED_SECONDS + 300, fleets=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("calls", "options"),
-    [
-        pytest.param((), _QUIET, id="everything"),
-        pytest.param(
-            ("create",),
-            replace(_QUIET, coordination=Coordination.LEASED, controllers=2),
-            id="creations",
-        ),
-        pytest.param(("putGroup",), _QUIET, id="writes of the set"),
-    ],
+    one_in(
+        3,
+        [
+            pytest.param((), _QUIET, id="everything"),
+            pytest.param(
+                ("create",),
+                replace(_QUIET, coordination=Coordination.LEASED, controllers=2),
+                id="creations",
+            ),
+            pytest.param(("putGroup",), _QUIET, id="writes of the set"),
+        ],
+    ),
 )
 def test_rejected_requests_are_rarely_retried(calls: tuple[str, ...], options: Options) -> None:
     """Few requests are sent for that fleet, the other fleet follows each edit, and both converge in the end."""

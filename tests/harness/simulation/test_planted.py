@@ -26,7 +26,7 @@ SEEDS_TRIED = 40
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", one_in(24, list(FOUND_BY), 2))
+@pytest.mark.parametrize("name", one_in(48, list(FOUND_BY), 2))
 def test_planted_bugs_are_found(name: str) -> None:
     """A planted bug is found by the seed that found it last, or by one of the first seeds."""
     found = hunt(name, [FOUND_BY[name], *range(SEEDS_TRIED)])

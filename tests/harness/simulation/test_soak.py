@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from tests.harness.simulation.planted import planted
 from tests.harness.simulation.soak import DayStats, SoakResult, options_of, soak
 from tests.harness.simulation.spec_repository import SpecRepository
 from tests.harness.simulation.spec_text import DesiredFleet
+from tests.harness.thorough import THOROUGH
 
 
 def growing(tasks: int) -> SoakResult:
@@ -28,7 +31,7 @@ def test_growth_is_measured() -> None:
 @pytest.mark.slow
 def test_two_days() -> None:
     """In two days no invariant is violated, the audit trail is complete, and tasks and open files do not grow."""
-    result = soak(options_of(0), 2)
+    result = soak(replace(options_of(0), fleets=2 if THOROUGH else 1), 2)
     assert result.violations == []
     assert [one.day for one in result.days] == [1, 2]
     assert all(one.endswith("whole") for one in result.trails)

@@ -6,7 +6,6 @@ import asyncio
 import random
 import subprocess
 import sys
-from collections import Counter
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -33,37 +32,32 @@ from tests.harness.source_files import ROOT
 from tests.harness.thorough import one_in
 
 FAST = range(4)
-CHUNKS = one_in(10, range(4, 304, 10))
-_SEEDS_IN_A_CHUNK = 10
+MANY = one_in(60, range(4, 304))
 
 
-def check(first: int, count: int) -> Counter[str]:
-    """Run some seeds. A violation is reported with all options."""
-    sometimes: Counter[str] = Counter()
-    for seed in range(first, first + count):
-        result = simulate(seed)
-        assert result.ok, failure_report(result)
-        sometimes += result.record.sometimes
-    return sometimes
+def check(seed: int) -> None:
+    """Run a seed. A violation is reported with all options."""
+    result = simulate(seed)
+    assert result.ok, failure_report(result)
 
 
 @pytest.mark.parametrize("seed", FAST)
 def test_few_runs(seed: int) -> None:
     """A few runs violate no invariant."""
-    check(seed, 1)
+    check(seed)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", CHUNKS)
-def test_many_runs(first: int) -> None:
+@pytest.mark.parametrize("seed", MANY)
+def test_many_runs(seed: int) -> None:
     """Many runs violate no invariant."""
-    check(first, _SEEDS_IN_A_CHUNK)
+    check(seed)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("one", one_in(8, kept_seeds()), ids=lambda one: one.path.stem)
+@pytest.mark.parametrize("one", one_in(25, kept_seeds()), ids=lambda one: one.path.stem)
 def test_kept_seeds(one: KeptSeed) -> None:
-    """Saved seeds that once found a bug violate no invariant: a quarter in their smallest form, in `make thorough` all."""
+    """Saved seeds that once found a bug violate no invariant: some in their smallest form, in `make thorough` all."""
     for options in one_in(2, one.runs[::-1]):
         result = simulate(options.seed, options)
         assert result.ok, f"{one.found}\n{failure_report(result)}"
@@ -82,9 +76,10 @@ def test_saved_options_are_unchanged(tmp_path_factory: pytest.TempPathFactory) -
 @pytest.mark.parametrize("hash_seed", one_in(2, ["4711", "0"]))
 def test_trace_is_the_same_in_other_processes(hash_seed: str) -> None:
     """A seed creates the same trace in another process with another hash seed."""
+    seeds = one_in(2, (3, 5))
     words = (
         "from tests.harness.simulation.world import simulate; "
-        "print(*(simulate(seed).record.hash for seed in (3, 5)))"
+        f"print(*(simulate(seed).record.hash for seed in {seeds}))"
     )
     run = subprocess.run(  # noqa: S603 -- the current interpreter
         [sys.executable, "-c", words],
@@ -94,7 +89,7 @@ def test_trace_is_the_same_in_other_processes(hash_seed: str) -> None:
         text=True,
         check=True,
     )
-    assert run.stdout.split() == [simulate(seed).record.hash for seed in (3, 5)]
+    assert run.stdout.split() == [simulate(seed).record.hash for seed in seeds]
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ from tests.engine.audit.trails import a_trail, bodies
 from tests.harness.crash import When
 from tests.harness.stories.all_stories import ALL_STORIES
 from tests.harness.stories.story_run import CrashAt, RunOptions, Story, run_story
+from tests.harness.thorough import one_in
 
 ACTOR = "a test"
 
@@ -45,7 +46,7 @@ def unexplained(intent: dict[str, Any]) -> list[str]:
     return wrong + ([] if names == intent["targets"] else ["targets"])
 
 
-@pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(3, ALL_STORIES), ids=lambda story: story.slug)
 def test_story_is_explained(story: Story, tmp_path: Path) -> None:
     """Each change has exactly one intent with reason, plan and actor, and one later result."""
     trail = a_trail(tmp_path / "audit.jsonl")

@@ -69,7 +69,7 @@ def test_second_process_at_every_change(story: Story) -> None:
 
 
 @pytest.mark.parametrize("when", When)
-@pytest.mark.parametrize("story", one_in(4, ALL_STORIES), ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(8, ALL_STORIES), ids=lambda story: story.slug)
 def test_first_crash(story: Story, when: When) -> None:
     """A crash at the first change has no effect on the result."""
     assert run_story(story, RunOptions(crash=CrashAt(1, when), list_lag=LAG)).errors(story) == []

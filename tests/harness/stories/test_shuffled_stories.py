@@ -18,7 +18,7 @@ STALE = one_in(10, range(200, 210), 6)
 
 
 @pytest.mark.parametrize("seed", FEW)
-@pytest.mark.parametrize("story", ALL_STORIES, ids=lambda story: story.slug)
+@pytest.mark.parametrize("story", one_in(4, ALL_STORIES, 2), ids=lambda story: story.slug)
 def test_few_shuffles(story: Story, seed: int) -> None:
     """A story ends as expected with one other seed."""
     assert not run_story(story, RunOptions(seed, shuffled=True)).errors(story)

@@ -17,6 +17,7 @@ from providers.simulated.scenario_file import read_scenario
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, KnownSubnet, Scenario
 from tests.harness.builders import TEMPLATE, a_fleet, a_pool
 from tests.harness.fakes.emulated_azure import EmulatedCloud
+from tests.harness.thorough import one_in
 from tests.providers.region_setup import REF, START, run
 
 pytestmark = pytest.mark.slow
@@ -49,7 +50,7 @@ def instances_by_zone(region: SimulatedRegion) -> dict[str, int]:
     return Counter(each.zone or "" for each in region.observe(REF).instances)
 
 
-@pytest.mark.parametrize("name", sorted(path.stem for path in SCENARIOS.glob("*.yaml")))
+@pytest.mark.parametrize("name", one_in(2, sorted(path.stem for path in SCENARIOS.glob("*.yaml"))))
 def test_scenarios_have_the_same_result(name: str) -> None:
     """Each example scenario ends with the same zones, equally full, with and without ARM."""
     scenario = read_scenario(SCENARIOS / f"{name}.yaml")

@@ -21,6 +21,7 @@ from tests.harness.fakes.arm_clients import (
     a_scale_set_with_profile,
     a_vm,
 )
+from tests.harness.thorough import one_in
 from tests.providers.region_setup import SUBSCRIPTION
 
 INVALID_VALUES: tuple[object, ...] = (
@@ -100,7 +101,7 @@ def send_something(client: Client, random: Random) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", one_in(4, range(4)))
 def test_any_request_is_answered(seed: int) -> None:
     """Hundreds of malformed requests raise no exception, and the region can be saved and loaded."""
     print("seed", seed)

@@ -25,6 +25,7 @@ from providers.simulated.world.scenario import (
     LockFault,
     ZoneOutage,
 )
+from tests.harness.thorough import one_in
 from tests.providers.region_setup import (
     REF,
     ZONAL,
@@ -105,7 +106,7 @@ def test_different_seed_different_events() -> None:
     assert encode(first) != encode(second)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", one_in(5, range(5)))
 def test_saved_region_continues(seed: int) -> None:
     """A region that is saved and loaded at any time continues the same way."""
     print(f"seed {seed}")
