@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
-from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.lifecycle import WITHOUT_HOST, Phase
 from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from providers.simulated.world.records import InstanceRecord
 
 REGULAR_PRICE, SPOT_PRICE = 1.0, 0.5
-_UNBILLED = frozenset({Phase.DEALLOCATING, Phase.DEALLOCATED, Phase.CREATE_FAILED})
+_UNBILLED = WITHOUT_HOST | {Phase.DEALLOCATING}
 
 
 @dataclass(frozen=True, slots=True)
