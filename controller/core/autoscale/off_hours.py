@@ -34,12 +34,24 @@ def _lowest(coming: Sequence[Occurrence], at: datetime) -> Occurrence | None:
 
 
 def in_force(rules: Autoscale, state: State, now: datetime) -> Occurrence | None:
-    """Return the limit for the count now. It ends early enough for the VMs to serve at its end."""
+    """Return the limit for the count now. It ends early enough for the VMs to serve at its end.
+
+    With less than ``SHORTEST`` left, it lowers the count no further, but still keeps it from rising.
+    """
+    started_at = now + state.startup.lead
+    found = _lasting_beyond(rules, now, started_at)
+    if found is None or found.replicas >= state.count:
+        return found
+    lowering = _lasting_beyond(rules, now, started_at + SHORTEST)
+    if lowering and lowering.replicas < state.count:
+        return lowering
+    return found._replace(replicas=state.count)
+
+
+def _lasting_beyond(rules: Autoscale, now: datetime, end: datetime) -> Occurrence | None:
+    """Return the lowest limit that applies from now until after a time."""
     found = limit_at(rules, now)
-    while found:
-        margin = SHORTEST if state.count > found.replicas else timedelta(0)
-        if now + state.startup.lead + margin < found.until:
-            break
+    while found and found.until <= end:
         found = limit_at(rules, found.until)
     return found
 

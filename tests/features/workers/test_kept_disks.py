@@ -88,6 +88,19 @@ def test_large_fleet() -> None:
     assert web.sent("create", "delete") == []
 
 
+def test_minimum_does_not_shorten_the_night() -> None:
+    """With one VM that another schedule keeps running, the others still stay off until shortly before the morning."""
+    night = {"name": "night", "from": "13:00", "until": "16:00", "running": 0}
+    duty = {"name": "duty", "readyAt": "13:00", "until": "16:00", "minReplicas": 1}
+    web = ScalingFleet(autoscale=rules(night, duty), scaleIn=KEEP)
+    web.skip(NIGHT_BEGINS - web.minute)
+    web.until(lambda: len(web.deallocated) == 2, 10)
+    web.skip(NIGHT_ENDS - 25 - web.minute)
+    web.one_pass()
+    assert web.sent("start") == []
+    morning(web)
+
+
 def test_morning_without_daemon() -> None:
     """After the night, a command starts the VMs, too."""
     web = at_night()
