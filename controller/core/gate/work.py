@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
+    from controller.core.disruption.work import Work
     from controller.core.gate.ledger import Ledger
     from controller.core.model.observed import Member
 
@@ -35,7 +36,8 @@ if TYPE_CHECKING:
 def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     """Return the ledger after the scaling.
 
-    Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them.
+    Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them. So do
+    those whose request is repeated.
     """
     records = context.disruption_records
     serving = {
@@ -44,7 +46,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         **{
             work.member.name: context.health[work.member.name]
             for work in marking.select(context).active
-            if work.can_be_undrained
+            if work.can_be_undrained or _is_repeated(context, work)
         },
     }
     ledger = open_ledger(replace(context, serving=serving), draft.active)
@@ -76,6 +78,12 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
             context, find_candidates(context)[name], leaving
         ),
     )
+
+
+def _is_repeated(context: PlanningContext, work: Work) -> bool:
+    """Whether a VM seems out of service only by the stored time of a request that was not carried out."""
+    is_unsent = work.record.acted_at is None and not work.record.has_no_traffic
+    return is_unsent and context.disruption_records[work.member.name].acted_at is not None
 
 
 def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]:

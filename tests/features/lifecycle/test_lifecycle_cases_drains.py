@@ -408,3 +408,17 @@ def test_no_drain_while_another_returns() -> None:
     web.region.make_unhealthy(vm(5))
     web.until(lambda: web.sent("restore"))
     assert web.names("drain") == [vm(2)]
+
+
+def test_repeated_restart_holds_other_zones() -> None:
+    """If a restart fails and its record cannot be taken back, no VM of another zone is restarted beside the next attempt."""
+    web = RunningFleet(replicas=6, update={"maxSurge": 0, "maxUnavailable": 3})
+    web.edit(operations=[{**RESTART, "members": [vm(1), vm(2), vm(3)]}])
+    web.one_pass()
+    refused = CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=9)
+    web.scenario(failures=(refused, CallFault(Call.PUT_GROUP, CallFailure.TRANSIENT, skip=1)))
+    web.one_pass()
+    assert any(record.acted_at for record in web.disruption_records.values())
+    web.scenario(failures=())
+    web.until(lambda: web.sent("restart"), 5)
+    assert len(web.sent("restart")) == 1
