@@ -242,6 +242,7 @@ def generations_increase(before: ConditionHistory | None, after: ConditionHistor
         yield f"generation {before.generation} is followed by {after.generation}"
     was = {one.type: one for one in before.conditions}
     for one in after.conditions:
-        known = was[one.type]
+        # The conditions of autoscaling appear with the first spec that has it.
+        known = was.get(one.type, one)
         if known.status is one.status and known.since != one.since:
             yield f"{one.type} stays {one.status}, but its time has changed"
