@@ -82,7 +82,7 @@ EXPECTED = frozenset(
         *("traffic restored", "calm checked", "promises checked", "single pass"),
         "approval awaited",
         "overshoot frozen",
-        *("fault domain full", "count raised", "count limited"),
+        *("fault domain full", "count raised", "count limited", "lock kept"),
         "one-shot",
         "specs reverted",
         "torn trail",

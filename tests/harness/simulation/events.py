@@ -81,6 +81,8 @@ class Events:
             Event.SCALE: self._scale,
             Event.ZONE_EXCLUDED: self._toggle_zone,
             Event.OPERATION: self._add_operation,
+            Event.PROTECTION: self._protect,
+            Event.PROTECTION_REMOVED: self.remove_protections,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
             Event.LOST_ZONE: self._lose_zone,
@@ -198,6 +200,21 @@ class Events:
         before = self._world.desired[ref.name].operations
         added = (f"op-{len(before)}", self._rng.choice(_OPERATIONS))
         return self._commit(ref, operations=(*before, added))
+
+    def _protect(self, ref: ScaleSetRef) -> bool:
+        world, vm = self._world, self.choose_vm(ref)
+        desired, end = world.desired[ref.name], world.region.clock.at(world.now // 1 + 240)
+        until = self._rng.choice(["", "", end.isoformat()])
+        return vm is not None and world.actors.commit_spec(
+            replace(desired, protected=(*desired.protected, (vm.name, until)))
+        )
+
+    def remove_protections(self, ref: ScaleSetRef) -> bool:
+        """Remove all entries of ``protection.instances``."""
+        desired = self._world.desired[ref.name]
+        return bool(desired.protected) and self._world.actors.commit_spec(
+            replace(desired, protected=())
+        )
 
     # ---- Azure
 

@@ -10,7 +10,7 @@ from providers.base import Health, InstanceRequest, LockLevel
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.options import Event
-from tests.harness.simulation.spec_text import SCARCE_FAMILY
+from tests.harness.simulation.spec_text import MANAGED_LOCK, SCARCE_FAMILY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -106,8 +106,8 @@ class LastingConditions:
         )
 
     def keeps_lock(self, name: str) -> bool:
-        """Whether a lock outlasts the faults."""
-        return name == _LOCK and bool(self.locked)
+        """Whether a lock outlasts the faults. People leave those of Evenkeel alone."""
+        return name.startswith(MANAGED_LOCK) or (name == _LOCK and bool(self.locked))
 
     def _apply(self) -> None:
         self._world.actors.use_scenario(self.added_to(self._world.region.scenario))

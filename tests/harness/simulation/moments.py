@@ -15,6 +15,7 @@ from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
+    from datetime import datetime
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.steps import Create
@@ -124,6 +125,11 @@ def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
 def domain_of(vm: InstanceRecord | InstanceRequest | Instance | Create) -> str:
     """Return the zone or the fault domain of a VM; nothing if Azure has chosen its place."""
     return vm.zone or ("" if vm.fault_domain is None else str(vm.fault_domain))
+
+
+def protected_by(fleet: Fleet, at: datetime) -> set[str]:
+    """Return the names in ``protection.instances`` whose protection has not ended."""
+    return {name for name, hold in fleet.holds.items() if hold.until is None or at < hold.until}
 
 
 def slot_number(vm: InstanceRecord) -> int:

@@ -182,6 +182,8 @@ class Event(StrEnum):
     SCALE = "replicas edited"
     ZONE_EXCLUDED = "zone excluded or included"
     OPERATION = "operation added"
+    PROTECTION = "VM protected"
+    PROTECTION_REMOVED = "protection removed"
     # Mistakes in edits.
     TYPO = "typing error in a number"
     BLOCK_LOST = "block lost in a merge"

@@ -26,7 +26,10 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED, Phase.START_FAILED})
-_BLOCKS = ("drain", "repair", "rebalance", "spare_zone", "cost", "update", "workers", "warm")
+_BLOCKS = (
+    *("drain", "repair", "rebalance", "spare_zone", "cost", "update", "workers", "warm"),
+    "managed_locks",
+)
 _NEED_NEW_TEMPLATE = frozenset(
     {
         "RolledBack",
@@ -111,6 +114,7 @@ class People:
         for ref in world.refs:
             obstacle = obstacles[ref.name]
             world.events.undo_commands(ref)
+            world.events.remove_protections(ref)
             self._repair_vms(ref)
             if obstacle == "UnknownMember":
                 self._release_strangers(ref)

@@ -24,6 +24,8 @@ BACKEND_POOL = (
     f"{GROUP}/providers/Microsoft.Network/loadBalancers/front/backendAddressPools/members"
 )
 HOLD_MINUTES = 10
+MANAGED_LOCK = "evenkeel-protection-"
+"""The start of the name of a lock that ``manageLocks`` creates."""
 RENAMED = "-new"
 """Suffix of the name of a renamed pool."""
 SCARCE_SIZE, SCARCE_FAMILY = "Standard_E2s_v5", "standardESv5Family"
@@ -115,7 +117,8 @@ class DesiredFleet:
     """The content of a spec file. ``approval`` is a token; ``annotation`` changes only the text.
 
     ``shares`` distribute the replicas over the pools, and ``versions`` has an entry for each. With ``autoscale``,
-    ``replicas`` is what the usual load needs. ``operations`` are ids and actions.
+    ``replicas`` is what the usual load needs. ``operations`` are ids and actions. ``protected`` are names of VMs, and
+    when the protection ends, if it does.
     """
 
     name: str
@@ -131,6 +134,7 @@ class DesiredFleet:
     remove: tuple[str, ...] = ()
     versions: tuple[Version, ...] = (Version(),) * len(_POOLS)
     operations: tuple[tuple[str, str], ...] = ()
+    protected: tuple[tuple[str, str], ...] = ()
     has_renamed_pool: bool = False
     has_metrics: bool = True
 
@@ -200,7 +204,12 @@ class DesiredFleet:
         update = traits.update or {}
         if update and traits.slots:
             update = {name: value for name, value in update.items() if name != "maxSurge"}
+        protected = [
+            _given(name=name, owner="ops", reason="it has the only copy", until=until)
+            for name, until in self.protected
+        ]
         return {
+            "protection": traits.managed_locks and _given(manageLocks=True, instances=protected),
             "scaleIn": scale_in
             | _given(how=traits.keeps_disks and "Deallocate", remove=list(self.remove)),
             "spare": traits.spare_zone and "Zone",

@@ -30,6 +30,7 @@ class Traits:
         schedule: From and until which minute of the run a schedule raises the minimum. Until 0: for days.
         off_hours: The same for a schedule that limits the count, and its ``running``.
         overrides: People set the count with ``evenkeel scale``.
+        managed_locks: People protect VMs in the spec, which has ``manageLocks``.
     """
 
     quorum: str = ""
@@ -63,6 +64,7 @@ class Traits:
     schedule: Block | None = None
     off_hours: Block | None = None
     overrides: bool = False
+    managed_locks: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -202,6 +204,7 @@ _DRAWN_APART = {
     "schedule": Feature(0.05, _schedule, ("autoscale",)),
     "off_hours": Feature(0.05, _off_hours, ("keeps_disks",)),
     "overrides": Feature(0.09, _on),
+    "managed_locks": Feature(0.08, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

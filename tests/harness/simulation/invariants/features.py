@@ -16,6 +16,7 @@ from tests.harness.simulation.moments import (
     SPOT_PRICE,
     least_cost,
     pool_of,
+    protected_by,
     slot_number,
     version_in,
     version_of,
@@ -42,6 +43,17 @@ def jobs_are_not_ended(truth: DisruptionChecker, one: Disruption) -> Iterator[st
     is_protected = one.fleet.scale_in.idle_metric and one.reason not in _MAY_END_JOBS
     if is_ended and is_protected and one.was_healthy and one.vm.name in truth.world.workload.busy:
         yield f"{one}: it has a job"
+
+
+def protected_vms_stay(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I14: a VM that the spec protects is not deleted, drained, restarted or changed, except by a person's restart or drain."""
+    is_allowed = one.action is Action.START or (
+        one.reason == "Asked" and one.action is not Action.REPLACE
+    )
+    # Clocks may be wrong by a minute.
+    soon = truth.world.region.clock.at(truth.world.now + 60)
+    if one.vm.name in protected_by(one.fleet, soon) and not is_allowed:
+        yield f"{one}: its spec protects it"
 
 
 def kept_vms_stay(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:

@@ -24,6 +24,7 @@ from tests.harness.simulation.moments import (
     domain_of,
     least_cost,
     pool_of,
+    protected_by,
     recorded_count,
     version_in,
     version_of,
@@ -32,7 +33,7 @@ from tests.harness.simulation.moments import (
 )
 from tests.harness.simulation.old_set import old_ref
 from tests.harness.simulation.options import Event, Fault
-from tests.harness.simulation.spec_text import SCARCE_FAMILY
+from tests.harness.simulation.spec_text import MANAGED_LOCK, SCARCE_FAMILY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -83,6 +84,11 @@ class Situation:
         drained = {name for name in asked & records.keys() if records[name].is_by_person}
         stopped = checker.stopped.keys() & now.vms.keys()
         return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
+
+    @cached_property
+    def protected(self) -> set[str]:
+        """The VMs that the spec protects."""
+        return protected_by(self.fleet, self.world.region.clock.now) & self.now.vms.keys()
 
     @cached_property
     def outdated(self) -> set[str]:
@@ -204,16 +210,27 @@ def _has_unfinished_operation(now: Moment) -> bool:
 
 
 def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
-    """I31, I36: the differences that no obstacle explains, whatever the fleet reports."""
+    """I14, I31, I36: the differences that no obstacle explains, whatever the fleet reports."""
     now = it.now
     # A drained VM that the spec does not want may wait for the approval of a later edit.
     records = now.disruption_records.items() if it.has_surplus else ()
     excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
     for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
+    yield from (("I14", words) for words in _wrong_locks(it))
     for pool in it.fleet.pools:
         if _must_be_rolled_back(it, pool):
             yield "I36", f"the rollout of {version_in(pool)} goes on, although its VMs do not work"
+
+
+def _wrong_locks(it: Situation) -> Iterator[str]:
+    """With ``manageLocks``, each protected VM has a lock of Evenkeel's, and nothing else has one."""
+    locks, name = it.world.region.world.own_locks, MANAGED_LOCK + it.fleet.ref.name
+    locked = {lock.scope.rpartition("/")[2] for lock in locks if lock.name == name}
+    if not it.protected <= locked <= protected_by(it.fleet, it.world.region.clock.now):
+        yield f"{sorted(locked)} have a lock, and {sorted(it.protected)} are protected"
+    elif locked:
+        it.world.record.sometimes["lock kept"] = 1
 
 
 def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
@@ -368,7 +385,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     """
     is_short = any(len(it.members_of(pool)) < fewest for pool, fewest, _ in it.ranges)
     rollouts = [progress for pool in it.fleet.pools if (progress := it.now.rollout(pool))]
-    happened, left = it.world.events.happened, it.left_by_people
+    happened, left = it.world.events.happened, it.left_by_people | it.protected
     unfinished = it.outdated | (it.now.members.keys() - it.now.proven)
     for report in () if is_short else reports:
         assert report.plan is not None
