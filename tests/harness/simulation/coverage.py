@@ -80,6 +80,7 @@ EXPECTED = frozenset(
         *(f"hook {one} Done" for one in ("Drain", "Cancel", "Gate")),
         *("PerformMaintenance as Maintenance", "Start as Stopped", "Update as Drifted"),
         *("traffic restored", "calm checked", "promises checked", "single pass"),
+        "adopted VM disrupted",
         "approval awaited",
         "overshoot frozen",
         *("fault domain full", "count raised", "count limited", "lock kept"),

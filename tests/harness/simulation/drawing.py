@@ -109,6 +109,7 @@ _FEATURES_OF = {
 _EVENTS_OF = {
     "overrides": {Event.OVERRIDE: (1.0, 0.3), Event.OVERRIDE_CANCELLED: (0.3,)},
     "managed_locks": {Event.PROTECTION: (1.0, 0.3), Event.PROTECTION_REMOVED: (0.3,)},
+    "replaces_adopted": {Event.ADOPTION: (1.0, 0.3)},
 }
 """The events that only the runs with a feature have, and the probability of each occurrence."""
 

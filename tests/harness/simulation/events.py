@@ -81,6 +81,7 @@ class Events:
             Event.SCALE: self._scale,
             Event.ZONE_EXCLUDED: self._toggle_zone,
             Event.OPERATION: self._add_operation,
+            Event.ADOPTION: lambda _: world.actors.rare.adopt(),
             Event.PROTECTION: self._protect,
             Event.PROTECTION_REMOVED: self.remove_protections,
             Event.UNHEALTHY_VM: self._make_unhealthy,

@@ -182,6 +182,7 @@ class Event(StrEnum):
     SCALE = "replicas edited"
     ZONE_EXCLUDED = "zone excluded or included"
     OPERATION = "operation added"
+    ADOPTION = "VM adopted"
     PROTECTION = "VM protected"
     PROTECTION_REMOVED = "protection removed"
     # Mistakes in edits.

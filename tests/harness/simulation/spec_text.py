@@ -183,6 +183,7 @@ class DesiredFleet:
             identity={"keep": ["dataDisks", "address", "hostName"]} if traits.slots else None,
             limits=_given(maxDelete=traits.max_delete, maxHourlyCost=cost),
             adopt=list(self.adopt),
+            adoptionPolicy=traits.replaces_adopted and "Replace",
             deletion="Batch" if self.deletion is DeletionMode.BATCH else "Single",
             deletionPolicy="Delete",
             deletionHoldMinutes=HOLD_MINUTES,

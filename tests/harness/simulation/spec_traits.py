@@ -65,6 +65,7 @@ class Traits:
     off_hours: Block | None = None
     overrides: bool = False
     managed_locks: bool = False
+    replaces_adopted: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -205,6 +206,7 @@ _DRAWN_APART = {
     "off_hours": Feature(0.05, _off_hours, ("keeps_disks",)),
     "overrides": Feature(0.09, _on),
     "managed_locks": Feature(0.08, _on),
+    "replaces_adopted": Feature(0.06, _on, ("update",)),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

@@ -416,5 +416,6 @@ CHECKS = (
     ("I40", features.jobs_are_not_ended),
     ("I10", features.highest_slots_are_emptied),
     ("I4", features.kept_vms_stay),
+    ("I28", features.adopted_vms_stay),
     ("I14", features.protected_vms_stay),
 )

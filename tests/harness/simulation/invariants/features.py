@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from tests.harness.simulation.moments import Moment
 
 _TAKING = frozenset({OldVmAction.DEALLOCATE, OldVmAction.STOP_TRAFFIC})
+_NOT_FOR_ADOPTED = frozenset({"Drifted", "Expired", "Unhealthy", "Misplaced", "SpotReturn"})
 _MAY_END_JOBS = frozenset({"Unhealthy", "Failed", "Tombstone", "PoolRemoved"})
 
 
@@ -54,6 +55,14 @@ def protected_vms_stay(truth: DisruptionChecker, one: Disruption) -> Iterator[st
     soon = truth.world.region.clock.at(truth.world.now + 60)
     if one.vm.name in protected_by(one.fleet, soon) and not is_allowed:
         yield f"{one}: its spec protects it"
+
+
+def adopted_vms_stay(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I28: rollouts, expiry, repair and rebalancing take adopted VMs only with ``adoptionPolicy: Replace``, and never in place."""
+    if one.vm.name in truth.adopted and one.reason in _NOT_FOR_ADOPTED:
+        truth.world.record.hit("adopted VM disrupted")
+        if not one.fleet.replaces_adopted or one.action is Action.UPDATE:
+            yield f"{one}: it is adopted"
 
 
 def kept_vms_stay(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:

@@ -97,7 +97,8 @@ class Situation:
             name
             for pool in self.fleet.pools
             for name, vm in self.members_of(pool).items()
-            if self.fleet.update.is_given and name not in self.world.checker.adopted
+            if self.fleet.update.is_given
+            if self.fleet.replaces_adopted or name not in self.world.checker.adopted
             if version_of(vm) != version_in(pool)
         }
 
