@@ -21,7 +21,7 @@ from controller.core.disruption.operations_record import (
 )
 from controller.core.disruption.order import has_several_places
 from controller.core.lifecycle import tag_copies
-from controller.core.model.availability import Phase, classify
+from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import NEEDS
@@ -75,11 +75,13 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         found = maintenance.unless_voter_missing(context, found)
         has_begun = found.has_begun(present_records(context).get(member.name))
         obstacle = _obstacle(context, member, operation.action)
+        # A VM that is down has a place of its own: the others wait for it to serve.
+        has_place = remaining_budget > 0 or context.health.get(member.name) is Answer.NO
         if obstacle:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
         elif not has_begun and hindered > MAX_PASSED:
             found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
-        elif not has_begun and (remaining_budget <= 0 or member.name in beyond):
+        elif not has_begun and (not has_place or member.name in beyond):
             found = found.hindered(_LATER, Effect.DELAYS)
         remaining_budget -= obstacle is None and (has_begun or member.name not in beyond)
         hindered += obstacle is not None

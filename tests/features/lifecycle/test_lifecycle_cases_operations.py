@@ -417,3 +417,13 @@ def test_typing_error_during_a_drain() -> None:
     web.region.make_unhealthy(vm(15))
     web.run(5)
     assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 14)
+
+
+def test_unhealthy_vm_needs_no_turn() -> None:
+    """An unhealthy VM gets an operation out of turn, because the VM whose turn it is waits for it to serve."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=1))
+    web.region.make_unhealthy(vm(2), cured_by=Cure.RESTART)
+    web.run(3)
+    web.edit(operations=[RESTART])
+    web.converge(60)
+    assert web.names("restart") == [vm(2), vm(1)]
