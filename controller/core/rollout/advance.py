@@ -13,7 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
 from controller.core.protection import limits
-from controller.core.rollout import edits, failures, members, steps, versions
+from controller.core.rollout import edits, failures, in_place, members, steps, versions
 from controller.core.rollout.followed_images import after_versions, without_following
 from controller.core.rollout.followed_images import new_tag_value as images_value
 from controller.core.rollout.progress import (
@@ -180,9 +180,15 @@ def _after_refusals(context: PlanningContext, pool: Pool, progress: Progress) ->
     if context.fleet.update.replace is ReplacePolicy.ALWAYS:
         is_over = progress.pause is Pause.NEEDS_REPLACEMENT
         return replace(progress, pause=None) if is_over else progress
-    if progress.pause or not refused_update(context, pool):
+    refusal = None if progress.pause else refused_update(context, pool)
+    if refusal is None:
         return progress
-    return replace(progress, pause=Pause.NEEDS_REPLACEMENT)
+    # A later edit may replace the VM anyway.
+    refused = (vm for vm in members.active(context, pool) if vm.name == refusal.subject)
+    actions = {in_place.action_for(context, pool, progress, vm) for vm in refused}
+    return (
+        replace(progress, pause=Pause.NEEDS_REPLACEMENT) if Action.UPDATE in actions else progress
+    )
 
 
 def refused_update(context: PlanningContext, pool: Pool) -> FailedRequest | None:

@@ -358,6 +358,8 @@ def _waiting(
             pair[0].stage is Stage.PENDING,
             pair[1].reason in _ORDINARY,
             pair[0].stage is Stage.MARKED,
+            # An outage lasts until the broken VMs are replaced, so what these wait for is the cause.
+            pair[1].reason in OUTAGES,
         )
     )
     uncreated = next(
@@ -372,7 +374,12 @@ def _waiting(
             return found
         return replace(found, waits=other.detail, until=other.until, stuck=is_stuck)
     first, waits = waiting[0]
-    is_stuck = (first.needs_person or waits.reason in OUTAGES) and not _is_moving(context, draft)
+    # The broken VMs may be those of another pool.
+    is_paced = any(
+        one.waits and one.waits.reason is Prevented.PER_HOUR for one in draft.disruptions
+    )
+    outage_lasts = waits.reason in OUTAGES and not is_paced
+    is_stuck = (first.needs_person or outage_lasts) and not _is_moving(context, draft)
     subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
     return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
 

@@ -383,3 +383,25 @@ def test_vm_deallocated_by_hand_is_skipped() -> None:
     web.edit(NEW)
     web.settle("Done")
     assert (web.images, web.kinds(vm(1))) == ({OLD: 1, NEW: 2}, [])
+
+
+def test_old_refusal_pauses_no_replacement() -> None:
+    """A change in place that Azure has refused does not pause a later edit that replaces the VMs anyway."""
+    web = RunningFleet(replicas=2, update=quick())
+    web.region.add(RefusedChange())
+    web.edit(template=DATA)
+    web.until(lambda: web.memory.failed_requests)
+    web.edit(template=template(NEW))
+    web.converge(40)
+    assert web.images == {NEW: 2}
+
+
+def test_broken_vms_wait_for_their_hour() -> None:
+    """A rollout is not stuck in a meltdown while the unhealthy VMs only wait for ``perHour``."""
+    web = RunningFleet(replicas=6, update=quick(perHour=1))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete") and len(web.vms) == 6)
+    for name in sorted(web.vms)[2:5]:
+        web.region.make_unhealthy(name)
+    web.run(6)
+    assert (web.rollout.stuck, "perHour" in web.rollout.waits) == (False, True), web.transcript()
