@@ -26,6 +26,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import NEEDS
 from controller.core.protection import disruption_blockers
+from controller.core.rollout.members import may_have_broken_template
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -75,8 +76,7 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         found = maintenance.unless_voter_missing(context, found)
         has_begun = found.has_begun(present_records(context).get(member.name))
         obstacle = _obstacle(context, member, operation.action)
-        # A VM that is down has a place of its own: the others wait for it to serve.
-        has_place = remaining_budget > 0 or context.health.get(member.name) is Answer.NO
+        has_place = remaining_budget > 0 or _is_awaited(context, member)
         if obstacle:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
         elif not has_begun and hindered > MAX_PASSED:
@@ -86,6 +86,12 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         remaining_budget -= obstacle is None and (has_begun or member.name not in beyond)
         hindered += obstacle is not None
         yield found
+
+
+def _is_awaited(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is down and so young that the others wait for it to serve. It must not wait for its turn then."""
+    is_down = context.health.get(member.name) is Answer.NO
+    return is_down and may_have_broken_template(member, context.now)
 
 
 def _in_turn(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
