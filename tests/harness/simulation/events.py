@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale import overrides
 from controller.core.disruption import disruption_records, power
-from controller.core.model import tag_values, tags
+from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import Override
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
@@ -367,7 +367,10 @@ class Events:
             earlier.until = min(earlier.until, world.now)
         if not cancels:
             count = replicas + -(-replicas // 2) * bool(pool.spare)
-            asked.append(AskedCount(count, wanted.is_minimum, world.now, until, pool.replicas))
+            record = manager.parse(world.checker.tags_of(ref).get(tags.MANAGER))
+            is_in_use = record is None or record.is_for(context.fleet.spec_digest)
+            known = pool.replicas if is_in_use else None
+            asked.append(AskedCount(count, wanted.is_minimum, world.now, until, known))
         return True
 
     def _rollout_command(self, command: control.Command, ref: ScaleSetRef) -> bool:

@@ -27,13 +27,16 @@ _DAY = 86_400.0
 
 @dataclass(slots=True)
 class AskedCount:
-    """An override with its spare VMs, and the ``replicas`` of the pool when it was set."""
+    """An override with its spare VMs, and the ``replicas`` of the pool when it was set.
+
+    That is None if a daemon used another spec then. The override holds for the ``replicas`` that it reads next.
+    """
 
     count: int
     is_minimum: bool
     since: float
     until: float
-    replicas: int
+    replicas: int | None
 
 
 def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bool:
@@ -66,7 +69,7 @@ def _bounds(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> tuple[flo
     asked = next((found for found in overrides[::-1] if found.since <= at), None)
     if asked is None or at > asked.until + 60:
         return low, high
-    if pool.autoscale is None and pool.replicas != asked.replicas:
+    if pool.autoscale is None and asked.replicas not in {None, pool.replicas}:
         return low, high
     is_lost = fleet.ref.name in world.checker.wiped or world.checker.names_reset
     specs = world.specs_of(fleet.ref)
