@@ -176,6 +176,9 @@ def reason_of(context: PlanningContext, failed_member: Member) -> Reason:
 
 def _is_unwanted(context: PlanningContext, failed_member: Member) -> bool:
     """Whether the spec wants no VM in the pool of a failed VM, so that its deletion is a scale-in."""
+    is_hung = classify(failed_member.instance, context.now) is Phase.HUNG
+    if is_hung and context.fleet.scale_in.deallocates:
+        return False  # It cannot be deallocated.
     is_empty = context.pools[failed_member.name].wanted.desired == 0
     may_delete = context.blockers.may_delete(failed_member.name)
     is_evicted = reason_of(context, failed_member) is Reason.EVICTED

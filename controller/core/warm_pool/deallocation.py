@@ -73,7 +73,8 @@ def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None
     if member.instance.power_state is PowerState.DEALLOCATING:
         words = "a person or an eviction is deallocating it"
         return DeletionBlocker(Prevented.IN_PROGRESS, words, context.now + _SOON)
-    if classify(member.instance, context.now) is Phase.CREATING:
+    # Azure refuses that also for a creation that hangs, which is deleted as a failed one.
+    if classify(member.instance, context.now) in {Phase.CREATING, Phase.HUNG}:
         words = "it is deallocated when it has been created"
         return DeletionBlocker(Prevented.IN_PROGRESS, words, context.now + _SOON)
     is_running = member.instance.power_state is PowerState.RUNNING

@@ -6,6 +6,7 @@ import pytest
 
 from controller.core.protection import large_removal
 from controller.spec.values import Action
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of
@@ -34,6 +35,21 @@ def test_deletion_at_night(spec: dict[str, object]) -> None:
     assert large_removal.is_requested(web.fleet, seen.observed, seen.plan)
     found = large_removal.removal_of(web.fleet, seen.observed, frozenset(), seen.ended_at)
     assert (found.before, found.removed) == (3, 3)
+
+
+@pytest.mark.parametrize("left", [3, 0])
+def test_hung_creations_are_not_kept(left: int) -> None:
+    """VMs that are no longer wanted and never finish their creation are deleted, because they cannot be deallocated."""
+    web = ScalingFleet(autoscale=rules(), scaleIn=KEEP)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=2),))
+    web.edit(autoscale={"minReplicas": 5, "maxReplicas": 5})
+    web.until(lambda: len(web.sent("create")) == 2)
+    day = {"name": "day", "from": "00:00", "until": "24:00", "running": left}
+    web.edit(autoscale=rules(day, most=5))
+    web.run(3)
+    web.skip(31)
+    web.converge(30)
+    assert web.vms.keys() == ALL
 
 
 def test_room_for_records() -> None:
