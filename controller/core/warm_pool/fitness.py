@@ -40,10 +40,10 @@ def wanted(pool: Pool) -> int:
 
 def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str | None:
     """Return why a VM cannot take the place of a new one."""
-    if pool is None:
-        return "its pool is no longer in the spec"
-    if record.is_named(context.fleet, member):
-        return "scaleIn.remove names it"
+    return misfit(context, pool, member) or _failure(context, member)
+
+
+def _failure(context: PlanningContext, member: Member) -> str | None:
     kept, failure = is_kept(context, member), member.instance.failure
     is_retried = kept and failure and failure.at and context.now >= failure.at + _NEXT_START
     has_failed = member.instance.provisioning_state in _FAILED
@@ -51,10 +51,19 @@ def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str |
         return (
             f"its last operation failed: {failure.code}" if failure else "its last operation failed"
         )
+    return None
+
+
+def misfit(context: PlanningContext, pool: Pool | None, member: Member) -> str | None:
+    """Return why the spec does not want a VM as it is, even if it works."""
+    if pool is None:
+        return "its pool is no longer in the spec"
+    if record.is_named(context.fleet, member):
+        return "scaleIn.remove names it"
     if context.topology.domain_of(member) not in context.topology.eligible:
         return "new VMs are no longer placed where it is"
     # A kept VM gets a new template as members do: by a rollout, when it runs again.
-    is_usable = kept or _is_current(context, pool, member)
+    is_usable = is_kept(context, member) or _is_current(context, pool, member)
     return None if is_usable else "its template or size is outdated"
 
 

@@ -13,7 +13,7 @@ from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.lifecycle import extensions
 from controller.core.lifecycle.availability import availability_of, first_boot_ends
-from controller.core.model.availability import LEAVING, classify
+from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import suspension
 from controller.core.warm_pool import fitness, starting
@@ -59,12 +59,7 @@ def keep_up(warm_draft: WarmPoolDraft) -> list[Member]:
 def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     """Return why VMs are not wanted, by name. Of a surplus, those that are not deallocated yet go first."""
     context = warm_draft.context
-    found = {
-        one.name: "it did not start in time"
-        if starting.is_late(warm_draft, one)
-        else fitness.defect(context, context.pool_of(one), one)
-        for one in warm_draft.members.values()
-    }
+    found = {one.name: _objection(warm_draft, one) for one in warm_draft.members.values()}
     for pool in context.fleet.pools:
         good = [one for one in warm_draft.of_pool(pool) if not found[one.name]]
         good.sort(key=lambda one: (not is_deallocated(one), context.blockers.may_delete(one.name)))
@@ -73,6 +68,17 @@ def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     kept = {one.name for one in warm_draft.members.values() if _keeps_disks(warm_draft, one)}
     unwanted = {name: why for name, why in found.items() if why and name not in kept}
     return dict.fromkeys(warm_draft.draft.giving_way, _FOR_ROOM) | unwanted
+
+
+def _objection(warm_draft: WarmPoolDraft, member: Member) -> str | None:
+    if starting.is_late(warm_draft, member):
+        return "it did not start in time"
+    context = warm_draft.context
+    # A new VM with a failed boot or extension waits for the next attempt, like any other that does not serve.
+    is_degraded = classify(member.instance, context.now) is Phase.DEGRADED
+    is_on_trial = is_degraded and warm_draft.entry(member).stage is WarmStage.NEW
+    judge = fitness.misfit if is_on_trial else fitness.defect
+    return judge(context, context.pool_of(member), member)
 
 
 def _keeps_disks(warm_draft: WarmPoolDraft, member: Member) -> bool:

@@ -24,7 +24,7 @@ from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
 from providers.errors import Forbidden
 from providers.middleware import Middleware
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit, TemplateOutcome
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -61,6 +61,17 @@ def test_warm_vms_are_no_members() -> None:
     assert all(one.instance.extensions for one in web.last.observed.warm)
     assert "has 2 of 2 VMs" in web.said
     assert "disks and public IP addresses are billed, and they use 4 vCPUs of quota" in web.said
+
+
+def test_failed_boot_is_not_repeated() -> None:
+    """A new warm VM whose boot fails is kept and reported, instead of being deleted and created again without a pause."""
+    web = warm_fleet()
+    bad = BadTemplate(image=NEW, outcome=TemplateOutcome.PROVISIONING_FAILS)
+    web.scenario(bad_templates=(bad,))
+    web.edit(image=NEW)
+    web.run(90)
+    assert set(web.names("delete")) == WARM
+    assert "NotServing" in web.waits
 
 
 def test_plan_releases_its_observation() -> None:
