@@ -28,6 +28,7 @@ from controller.core.disruption.spot_notices import find_noticed
 from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase
+from controller.core.model.disruptions import OPTIONAL
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
 from controller.core.protection.creation_stop import incomplete_template
@@ -160,6 +161,8 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible,
         is_marked,
         reason in {Reason.UNHEALTHY, Reason.DRIFTED},
+        # Work that can wait must not hide work without which the fleet does not match its spec.
+        reason not in OPTIONAL,
     )
     return next((rank for rank, applies in enumerate(criteria) if applies), len(criteria))
 

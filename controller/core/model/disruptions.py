@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Action
     from providers.migration import OldVmAction, OldVmChange
 
-_OPTIONAL = frozenset({Reason.MAINTENANCE, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
+OPTIONAL = frozenset({Reason.MAINTENANCE, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
 
 
 class Stage(StrEnum):
@@ -58,7 +58,7 @@ class Disruption:
     def is_outstanding(self) -> bool:
         """Whether the fleet does not match its spec before this is done. Expiry and the like can wait for their time."""
         if self.stage is Stage.PENDING:
-            return self.reason not in _OPTIONAL
+            return self.reason not in OPTIONAL
         return self.stage is not Stage.RESTING
 
     @property

@@ -22,7 +22,7 @@ from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.rollout_notes import OUTAGES, WAITING
-from controller.core.status.spec_match import is_moving, will_change
+from controller.core.status.spec_match import REFUSED, is_moving, will_change
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
 
 _FOR_PROMISES = frozenset({Prevented.PROMISE})
+_FOR_PLACES = _FOR_PROMISES | REFUSED
 _FOR_VMS = frozenset({Prevented.AVAILABILITY, Prevented.QUORUM})
 _FOR_WORK = frozenset({Prevented.BUDGET, Prevented.OTHER_ZONE, Prevented.ROLLOUT_STEP})
 _WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
@@ -65,8 +66,8 @@ def _with_cause(
         verb = "does" if len(late) == 1 else "do"
         words = f"a replacement cannot be completed: {some(late)} {verb} not serve"
         return Blocked(Prevented.REPLACEMENT_STUCK, words)
-    if promise := next((wait for wait in waits if wait.reason in _FOR_PROMISES), None):
-        return replace(promise, detail=_with_name(promise))
+    if no_place := next((wait for wait in waits if wait.reason in _FOR_PLACES), None):
+        return replace(no_place, detail=_with_name(no_place))
     for_vms = next((wait for wait in waits if wait.reason in _FOR_VMS), None)
     causes = list(_causes(context, plan, missing))
     # No other work is to blame if a voting group is too small to do without any of its voters.
@@ -90,7 +91,8 @@ def _waits(plan: Plan) -> Iterator[Blocked]:
     for work in sorted(plan.disruptions, key=lambda work: work.stage is Stage.PENDING):
         waits = work.waits
         # Expiry and the like can wait for their turn, but no turn ends a wait for a promise.
-        if waits and waits.reason in (_WITHIN_FLEET if work.is_outstanding else _FOR_PROMISES):
+        reasons = _WITHIN_FLEET | REFUSED if work.is_outstanding else _FOR_PROMISES
+        if waits and waits.reason in reasons:
             yield replace(waits, instance=work.instance)
     yield from _blocked_within(plan)
 
@@ -154,7 +156,7 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     The next attempt at a creation that Azure has refused is none: there is always another one.
     """
     retries = {blocked.until for blocked in plan.blocked if blocked.instance is None}
-    retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PROMISES}
+    retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PLACES}
     ends = (*plan.continues_at, *(blocked.until for blocked in plan.obstacles))
     yield from (end for end in ends if end and end not in retries)
     # A VM counts again when its unanswered delete request can no longer arrive.
@@ -190,9 +192,11 @@ def _missing_successors(plan: Plan, missing: Sequence[Member]) -> list[str]:
 def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:
     """Whether a VM that is not available would be repaired or replaced if other work ended.
 
-    If the quorum keeps the one whose turn it is, it would keep the others too.
+    If the quorum keeps the one whose turn it is, it would keep the others too. A VM that no work brings back is the cause itself.
     """
     names = {member.name for member in missing}
+    if names - {work.instance for work in plan.disruptions if work.is_outstanding}:
+        return False
     reasons = {wait.reason for wait in _waits(plan) if wait.instance in names}
     return Prevented.BUDGET in reasons and Prevented.QUORUM not in reasons
 

@@ -70,7 +70,8 @@ _BEHIND_OTHERS = frozenset(
 )
 """Waits that end only when the work on another VM does."""
 
-_REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD})
+REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD})
+"""Waits for the next attempt at a creation that Azure has refused."""
 
 _NEEDS_PERSON = {
     Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
@@ -155,7 +156,7 @@ def find_mismatches(
         *_unadmitted(observed, plan),
         *_left_to_person(observed, plan),
         *_without_progress(observed, plan),
-        *_long_without_capacity(observed, plan, running),
+        *_long_without_capacity(fleet, observed, plan, running),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
@@ -254,11 +255,15 @@ def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(wait.reason.value, wait.detail, lasting=True, stalls=True)
 
 
-def _long_without_capacity(observed: Observed, plan: Plan, running: Running) -> Iterator[Mismatch]:
+def _long_without_capacity(
+    fleet: Fleet, observed: Observed, plan: Plan, running: Running
+) -> Iterator[Mismatch]:
     """VMs are missing, and Azure has refused them so often that a person should look. Evenkeel keeps trying."""
     is_short = len(running.certain) + len(running.unconfirmed) < plan.desired
+    # The VM of a higher slot may still run in place of the missing one.
+    is_short |= fleet.identity is not None
     is_trying = plan.creating or plan.creates
-    if not (is_short and (is_trying or any(found.reason in _REFUSED for found in plan.obstacles))):
+    if not (is_short and (is_trying or any(found.reason in REFUSED for found in plan.obstacles))):
         return
     recorded = tag_values.read(observed, UNAVAILABLE_SIZES)
     for refusal in unavailable_offerings.decode(recorded, observed.observed_at):

@@ -372,6 +372,50 @@ def test_lost_majority_is_no_deadlock() -> None:
     assert found.reason is Prevented.QUORUM
 
 
+def test_stopped_vm_is_no_deadlock() -> None:
+    """While a VM is down that no work brings back, the work that waits is in no circle."""
+    web = RunningFleet()
+    for serial in (1, 2):
+        web.region.make_unhealthy(vm(serial))
+    web.run(30)
+    context = observe_context(web.fleet, web.last.observed, web.memory, web.region.clock.now)
+    behind = Blocked(Prevented.BUDGET, "a scale-in comes first")
+    work = Disruption(vm(1), "", Reason.DRIFTED, Action.REPLACE, "", Stage.PENDING, behind)
+    found = find_lasting_wait(context, replace(web.plan, disruptions=(work,)))
+    assert found.reason is Prevented.AVAILABILITY
+
+
+def test_maintenance_hides_no_operation() -> None:
+    """An operation that cannot begin stalls its fleet, also if maintenance waits on the same VMs."""
+    web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"}, update=quick())
+    for serial in (1, 2):
+        web.region.offer_maintenance(vm(serial))
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": "all"}])
+    web.run(5)
+    assert web.stalled == "Quorum"
+
+
+def test_deleted_first_without_capacity() -> None:
+    """A marked VM whose successor may only be in a full zone stalls its fleet, although enough VMs run."""
+    placement = {"zones": ["1", "2", "3"], "whenUnsatisfiable": "Block"}
+    web = RunningFleet(placement=placement, update=quick(maxSurge=1, maxUnavailable=1))
+    web.scenario(capacity=(CapacityLimit(0, zone="1"),))
+    web.edit(image=NEW)
+    web.until(lambda: web.stalled, minutes=90)
+    assert web.stalled == "Spread"
+
+
+def test_empty_slot_without_capacity() -> None:
+    """A slot whose VM Azure keeps refusing stalls its fleet, also while the VM of a higher slot makes up the number."""
+    disks = [{"lun": 0, "sizeGiB": 64, "storageAccountType": "Premium_LRS"}]
+    web = RunningFleet(identity={}, template=template(dataDisks=disks))
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.edit(replicas=2)
+    web.until(lambda: web.stalled, minutes=60)
+    assert (web.stalled, len(web.serving)) == ("NoCapacity", 2)
+
+
 def test_wait_for_a_promise() -> None:
     """A rollout that could only go on by emptying a full zone is stalled, and names the remedy."""
     web = RunningFleet(update=quick())
