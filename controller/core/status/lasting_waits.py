@@ -88,7 +88,10 @@ def _with_cause(
 
 def _waits(plan: Plan) -> Iterator[Blocked]:
     """Yield what work waits for within the fleet, each with its VM. Work that has begun comes first."""
-    for work in sorted(plan.disruptions, key=lambda work: work.stage is Stage.PENDING):
+    # A rollout that has not begun says itself what its pool waits for.
+    queued = {rollout.pool for rollout in plan.rollouts if rollout.state == WAITING}
+    others = (work for work in plan.disruptions if work.pool not in queued)
+    for work in sorted(others, key=lambda work: work.stage is Stage.PENDING):
         waits = work.waits
         # Expiry and the like can wait for their turn, but no turn ends a wait for a promise.
         reasons = _WITHIN_FLEET | REFUSED if work.is_outstanding else _FOR_PROMISES
@@ -146,8 +149,7 @@ def _tries(step: Create, refusal: UnavailableOffering) -> bool:
 def _is_explained(plan: Plan) -> bool:
     """Whether the work has stopped for a reason that is reported already, such as a pause or a drain that is stuck."""
     needs_person = any(work.needs_person and work.is_outstanding for work in plan.disruptions)
-    is_queued = any(rollout.state == WAITING for rollout in plan.rollouts)
-    return needs_person or is_queued or not will_change(plan)
+    return needs_person or not will_change(plan)
 
 
 def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:

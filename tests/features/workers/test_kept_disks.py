@@ -13,10 +13,13 @@ from controller.core.autoscale.decide import decide
 from controller.core.model.autoscale import Members, Override, State
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
+from controller.core.plan import observe_context
+from controller.core.rollout.rollout_notes import WAITING
+from controller.core.status.lasting_waits import find_lasting_wait
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
-from tests.harness.running_fleet import NEW, OLD, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of
 
 pytestmark = pytest.mark.slow
@@ -226,3 +229,15 @@ def test_override_at_night(is_minimum: bool) -> None:
     """An override starts VMs at night."""
     override = Override(4, datetime(2027, 2, 1, tzinfo=UTC), "ana", "incident", is_minimum)
     assert count_at(4, "23:00", State(0, override=override)) == 4
+
+
+def test_waiting_pool_hides_no_stall() -> None:
+    """A rollout that waits for the deallocated VMs of one pool does not explain why that of another has stopped."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1))
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.edit(NEW)
+    web.until(lambda: web.plan.lasting_wait, 60)
+    seen, asleep = web.last.observed, replace(web.rollout, pool="night", state=WAITING)
+    plan = replace(web.plan, lasting_wait=None, rollouts=(web.rollout, asleep))
+    context = observe_context(web.fleet, seen, web.last.memory, seen.observed_at)
+    assert find_lasting_wait(context, plan) == web.plan.lasting_wait
