@@ -38,7 +38,7 @@ def rollout_refusal(context: PlanningContext, command: str, pools: Collection[st
         own.state is State.ROLLED_BACK
         or (own.state is State.ROLLING and not members.has_no_place(context, pool, own))
         for pool in context.fleet.pools
-        if pool.name in pools and (own := progress[pool.name])
+        if pool.name in pools and (own := progress.get(pool.name))
     )
     if has_work or not names or len(names) < len(_members(context, pools)):
         return ""
