@@ -19,7 +19,9 @@ from controller.core.disruption.work import (
     is_committed,
     is_overdue,
     needs_substitute,
+    successors,
 )
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Reason
 from controller.core.placement import proven_surge
 
@@ -95,12 +97,21 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
     )
     # A VM that is closed for its last job keeps its successor, or it would take new jobs after each eviction of another.
     is_behind_closed = continues and one.is_imminent and bool(context.fleet.scale_in.idle_metric)
+    # Without its record, its successor would be a surplus VM in a place that may suit no other.
+    successor = successors(context).get(one.member.name) if has_begun else None
+    can_end = (
+        successor is not None
+        and context.health[successor] is Answer.YES
+        and one.effect < Effect.HALTS
+    )
     return (
         not (continues and has_begun),
         state_rank(context, one.member),
         not continues,
         is_behind_closed,
-        one.reason is not Reason.ASKED and not one.is_imminent,
+        not one.is_imminent,
+        not can_end,
+        one.reason is not Reason.ASKED,
         one.effect is Effect.HALTS,
         not has_begun,
         not (record and record.restoring),

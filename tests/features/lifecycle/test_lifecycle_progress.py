@@ -416,6 +416,20 @@ def test_empty_slot_without_capacity() -> None:
     assert (web.stalled, len(web.serving)) == ("NoCapacity", 2)
 
 
+def test_request_leaves_a_serving_successor() -> None:
+    """A request for a voter does not take the turn of one whose successor serves, or each would undo the other for ever."""
+    web = RunningFleet(quorum={}, update=quick(), drain={"timeoutMinutes": 1})
+    web.edit(image=NEW)
+    web.until(lambda: web.sent("create"))
+    (first,) = web.disruption_records
+    web.until(lambda: web.sent("install"))
+    web.skip(4)
+    asked = min({vm(1), vm(2)} - {first})
+    web.ask(asked)
+    web.converge(60)
+    assert web.names("delete")[:2] == [first, asked]
+
+
 def test_wait_for_a_promise() -> None:
     """A rollout that could only go on by emptying a full zone is stalled, and names the remedy."""
     web = RunningFleet(update=quick())
