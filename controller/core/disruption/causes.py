@@ -148,6 +148,10 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     )
     is_busy = is_draining or is_in_progress
     is_marked = record is not None and record.reason is reason
+    # Only its record tells a repair what it has tried. A planned restart would erase that, and then give way to it.
+    erases_repair = (
+        reason in _PLANNED_RESTARTS and was_sent and record is not None and record.reason in REPAIRS
+    )
 
     criteria = (
         reason is Reason.ASKED,
@@ -158,7 +162,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         replaces_broken_vm,
         is_possible and is_repair,
         is_possible and has_begun,
-        is_possible,
+        is_possible and not erases_repair,
         is_marked,
         reason in {Reason.UNHEALTHY, Reason.DRIFTED},
         # Work that can wait must not hide work without which the fleet does not match its spec.

@@ -427,3 +427,14 @@ def test_unhealthy_vm_needs_no_turn() -> None:
     web.edit(operations=[RESTART])
     web.converge(60)
     assert web.names("restart") == [vm(2), vm(1)]
+
+
+def test_maintenance_restarts_no_failed_repair() -> None:
+    """Maintenance that is offered for a dead VM does not make its repair forget the attempts that it has made."""
+    web = RunningFleet(update=quick(), repair={"actions": ["Restart"], "graceMinutes": 1})
+    web.missing = 1
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.stalled == "RepairFailed", 40)
+    web.region.offer_maintenance(vm(1))
+    web.run(20)
+    assert (web.names("restart"), web.stalled) == ([vm(1)], "RepairFailed"), web.transcript()
