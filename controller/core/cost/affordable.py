@@ -122,7 +122,8 @@ def _counts(context: PlanningContext, growth: _Growth, single: Sequence[Member])
     counts = Counter({pool.name: pool.count for pool in context.fleet.pools})
     # The surplus VMs of a pool that has become smaller serve in place of refused ones, so the fleet goes on wanting them.
     surplus = (present - counts).total() + len(context.by_phase.outside)
-    standing_in = min(surplus, growth.allowed.released.total())
+    unapproved = Counter(vm.pool for vm in growth.allowed.kept.elements()) - counts
+    standing_in = min(surplus, growth.allowed.released.total() + unapproved.total())
     for pool in (pool for pool in context.fleet.pools if pool.name in growth.refusals):
         allowed = max(growth.allowed.count(pool.name), _highest_slot(context, pool))
         counts[pool.name] = min(pool.count, allowed + standing_in)

@@ -16,6 +16,7 @@ from controller.core.model.cost_limits import CostFacts
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.placement import spot_mix
+from controller.core.protection.approvals import needed_approval
 from controller.core.rollout import versions
 from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import slot_of
@@ -198,6 +199,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
         vacant += _first(terms, before - own, min(pool.count, before.total()) - chosen.total())
+    kept |= _unapproved(context, fleet, present)
     room = min(context.fleet.count, fleet.recorded.total()) - kept.total() - vacant.total()
     released = _first(terms, fleet.recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
@@ -205,6 +207,20 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     found = Allowance(terms, kept, vacant, released, Counter(terms.facts.paid) - used)
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
+    return found
+
+
+def _unapproved(
+    context: PlanningContext, fleet: _Fleet, present: Counter[PoolVm]
+) -> Counter[PoolVm]:
+    """Return the VMs that keep their part of the limits even if they are surplus, because the approval may never come."""
+    needed = needed_approval(context)
+    if needed is None or needed.given:
+        return Counter()
+    found = present & fleet.recorded if needed.holds_scale_in else Counter()
+    # Without its pool, only the record says whether a VM needs a Windows licence.
+    for pool, number in Counter(vm.pool or "" for vm in context.by_phase.outside).items():
+        found |= _first(fleet.terms, _of_pool(fleet.recorded, pool), number)
     return found
 
 

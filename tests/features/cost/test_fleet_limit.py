@@ -181,6 +181,17 @@ def test_pool_in_place_of_another() -> None:
     assert {one.tags[tags.POOL] for one in web.vms.values()} == {"b"}
 
 
+def test_unapproved_removal_frees_no_money() -> None:
+    """At its limit, a fleet gets the VMs of another pool only when the removal of the old one is approved."""
+    web = PricedFleet(11, **pools(a=11, b=0), update={"maxSurge": 11})
+    web.edit(**pools(a=0, b=11))
+    web.run(3)
+    assert (web.sent("create", "delete"), web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.converge()
+    assert [one.tags[tags.POOL] for one in web.vms.values()] == ["b"] * 11
+
+
 def test_warm_vms() -> None:
     """Autoscaling starts only as many warm VMs as the limit allows."""
     web = ScalingFleet(2, autoscale=autoscale(warm={"members": 3}))
