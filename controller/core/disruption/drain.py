@@ -223,7 +223,7 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
     may_be_down = read_pace(context.observed).may_have_stopped_traffic or any(
         pool.enabled.get(member.name) is False for pool in context.observed.backend_pools.values()
     )
-    is_stuck = pools.refused and may_be_down
+    is_stuck = bool(pools.refused) and may_be_down
     return DrainState(Blocked(Prevented.DRAIN_STUCK, pools.refused) if is_stuck else None)
 
 
