@@ -11,10 +11,11 @@ from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.replicas import parse_counts
 from controller.core.model import tag_values
 from controller.core.model.interventions import with_pause
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
+from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WAVE
 from controller.core.rollout import image_history, versions
 from controller.core.rollout.progress import State, key_of_pool, parse_progress
 from controller.core.rollout.wave_record import parse_record
@@ -35,7 +36,8 @@ _NAMED = 3
 _FAILED, _UNREAD = "failed", "cannot be read"
 _FROZEN, _SUSPENDED = "frozen", "suspended"
 _ROLLING, _WAITING = "rolling out", "not started"
-_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _ROLLING, _WAITING)
+_DEALLOCATED = "no VM runs to try it"
+_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _DEALLOCATED, _ROLLING, _WAITING)
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,8 +200,21 @@ def _fleet_state(
     why = _unfinished(fleet, record, progress)
     if fleet.suspended and why in {_ROLLING, _WAITING}:
         why = _SUSPENDED
+    elif why in {_ROLLING, _WAITING} and _is_deallocated(fleet, tags, progress):
+        why = _DEALLOCATED
     # The edit that the others have got may be in the spec that is not accepted.
     return FleetRolloutState(fleet, wave, why or _FROZEN * fleet.is_frozen, tags, record, progress)
+
+
+def _is_deallocated(
+    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress]
+) -> bool:
+    """Whether all pools with a rollout keep their disks and have the count 0. That may last, so it is not called rolling out."""
+    if not fleet.scale_in.deallocates:
+        return False
+    counts = parse_counts(tag_values.joined(tags, REPLICAS))
+    rolling = [counts.get(key) for key, its in progress.items() if its.state is State.ROLLING]
+    return bool(rolling) and all(entry and not entry.count for entry in rolling)
 
 
 def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Progress]) -> str:

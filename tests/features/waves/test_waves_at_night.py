@@ -65,12 +65,12 @@ def test_change_at_night(change: str) -> None:
 
 
 def test_night_during_the_rollout() -> None:
-    """A rollout that the night interrupts does not complete its wave."""
+    """A rollout that the night interrupts does not complete its wave, and the next wave says why."""
     world = _with_nights()
     _skip_to(world, 57)
     world.edit(*ENVS, template=template(NEW))
     world.run(6)
-    assert world.waits("prod").endswith("(rolling out: dev)")
+    assert world.waits("prod").endswith("(no VM runs to try it: dev)")
     assert world.state("dev") == "Waiting"
     assert world.waits("dev") == "it continues when its deallocated VMs run again"
 
