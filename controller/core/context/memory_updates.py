@@ -13,6 +13,7 @@ from controller.core.model import interventions, young_spot
 from controller.core.model.availability import Phase, classify
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
+from controller.core.model.snapshots import set_up_vms
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
@@ -45,6 +46,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     return replace(
         proven_surge.remember(memory, observed, now),
         pause=interventions.pause_to_keep(observed),
+        set_up=set_up_vms(observed),
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         failed_requests=tuple(

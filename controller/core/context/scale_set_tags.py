@@ -76,7 +76,7 @@ def after_pass(
     has_records = plan.leaving is not None or plan.rollout is not None or plan.records
     if not observed.exists or naming.refusal(fleet, observed):
         return None
-    if current is None and not has_records:
+    if current is None and not (has_records or (plan.set_up and observed.managed)):
         return _after_first_adoption(fleet, observed, plan)
     written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
     if current is None or current.next < plan.reservation.next:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
 from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import serial_of
-from controller.core.model.set_up import format_set_up
+from controller.core.model.set_up import format_set_up, is_set_up
 from controller.core.model.steps import Create, Install
 from controller.core.model.tags import ADOPTED, SET_UP
 from controller.core.rollout.versions import known_templates
@@ -15,7 +16,18 @@ from controller.core.rollout.versions import known_templates
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
+    from controller.core.model.observed import Member, Memory, Observed
+
+
+def with_remembered(observed: Observed, memory: Memory) -> Observed:
+    """Keep VMs set up when the scale set loses its tags. Only their age would show it otherwise."""
+    if not (memory.set_up and _is_missing(observed)):
+        return observed
+    members = tuple(
+        replace(vm, set_up=True) if (vm.name, vm.instance.created_at) in memory.set_up else vm
+        for vm in observed.members
+    )
+    return replace(observed, members=members)
 
 
 def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
@@ -35,7 +47,9 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
     # Without ``evenkeel-set-up``, nothing would show after its removal that an extension had failed.
     has_failure = any(has_failed_extension(vm.instance) for vm in created)
-    needs_first_value = _is_missing(context) and (is_creating or has_failure)
+    needs_first_value = _is_missing(context.observed) and (
+        is_creating or has_failure or any(_is_only_remembered(context, vm) for vm in created)
+    )
 
     if not (needs_update or needs_first_value):
         return ""
@@ -46,8 +60,12 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     return format_set_up(below, {serial for serial in pending if serial < below})
 
 
-def _is_missing(context: PlanningContext) -> bool:
-    scale_set = context.observed.scale_set
+def _is_only_remembered(context: PlanningContext, member: Member) -> bool:
+    return member.set_up and not is_set_up(member.instance, None, context.now)
+
+
+def _is_missing(observed: Observed) -> bool:
+    scale_set = observed.scale_set
     return scale_set is None or SET_UP not in scale_set.tags
 
 

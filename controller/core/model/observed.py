@@ -265,6 +265,7 @@ class Memory:
         round_held_since: Since when replacements have waited for new VMs that are about to serve.
         exact_times: When times in the tags, which are rounded up, were first known to be stored.
         pause: The tag ``evenkeel-pause`` at the last observation, if it paused the fleet.
+        set_up: Names and creation times of the VMs that had had all their extensions at the last observation.
     """
 
     unavailable: tuple[UnavailableOffering, ...] = ()
@@ -307,6 +308,7 @@ class Memory:
     round_held_since: datetime | None = field(default=None, compare=False)
     exact_times: tuple[tuple[str, datetime], ...] = ()
     pause: str = ""
+    set_up: frozenset[tuple[str, datetime | None]] = field(default=frozenset(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,6 +16,7 @@ from controller.core.model.set_up import is_set_up, parse_set_up
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from datetime import datetime
 
     from providers.base import Catalog, Instance, ScaleSetRef, ScaleSetSnapshot
 
@@ -52,13 +53,24 @@ def update_members(
     listed = {member.name.lower() for member in observed.members if member.listed}
     read = {name.lower() for name in (*names, *(one.name for one in found.instances))}
     templates = {member.fingerprint: member.template for member in observed.members}
+    set_up = set_up_vms(observed)
     fresh = tuple(
-        replace(one, listed=one.name.lower() in listed, template=templates.get(one.fingerprint))
+        replace(
+            one,
+            listed=one.name.lower() in listed,
+            template=templates.get(one.fingerprint),
+            set_up=one.set_up or (one.name, one.instance.created_at) in set_up,
+        )
         for one in _members(ref, found)
     )
     others = tuple(member for member in observed.members if member.name.lower() not in read)
     members = tuple(sorted(others + fresh, key=lambda member: member.name))
     return replace(observed, members=members, locks=found.locks)
+
+
+def set_up_vms(observed: Observed) -> frozenset[tuple[str, datetime | None]]:
+    """Return the names and creation times of the VMs that have had all their extensions."""
+    return frozenset((vm.name, vm.instance.created_at) for vm in observed.members if vm.set_up)
 
 
 def parse_serials(value: str | None) -> Serials | None:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, cast
 from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.context import failed_deletions, memory_updates, pending_deletions
 from controller.core.disruption import reads
-from controller.core.lifecycle import extensions, health_reads, unlisted
+from controller.core.lifecycle import extensions, health_reads, set_up_record, unlisted
 from controller.core.migration.record import read_record
 from controller.core.migration.state import needs_old_set
 from controller.core.model import tags, unavailable_offerings, young_spot
@@ -160,6 +160,7 @@ async def observe_fleet(
     if names:
         found = await observe_members(fleet, provider, clock, names=names)
         observed = update_members(ref, observed, found, names)
+    observed = set_up_record.with_remembered(observed, known)
     observed, known = health_reads.with_reports(observed, known, unreported, names)
     observed = warm_pool.with_recovered(fleet, extensions.as_owned_by(fleet, observed))
     remembered = update_memory(observed, known, clock.now)

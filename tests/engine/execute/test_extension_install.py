@@ -170,6 +170,22 @@ def test_removed_extension_is_installed_again() -> None:
     assert extensions_of(provider)["web-000002"] == ["agent Succeeded", "probe Succeeded"]
 
 
+def test_lost_tags_repeat_no_script() -> None:
+    """If the scale set loses its tags, a process that knew a new VM to be set up installs nothing again, and records that."""
+    provider = a_provider()
+    world = provider.region.world
+    run(all_passes(WISHING, provider))
+    memory = one_pass(WISHING, provider).memory
+    record = world.vms.member(REF, "web-000002")
+    assert record is not None
+    provider.region.clock.advance(extensions.remove(world, record, "agent") + 1)
+    found = world.sets[REF.id.lower()]
+    world.sets[found.key] = replace(found, tags={}, etag=found.etag + 1)
+    one_pass(WISHING, provider, memory=memory)
+    run(all_passes(WISHING, provider))
+    assert extensions_of(provider)["web-000002"] == ["probe Succeeded"]
+
+
 def test_installation_without_answer_is_observed() -> None:
     """An installation without an answer, successful or not, is installed exactly once in the end."""
     for applied in (True, False):
