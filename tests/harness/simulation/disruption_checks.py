@@ -24,6 +24,7 @@ from providers.simulated.world import health
 from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation import neighbour
+from tests.harness.simulation.ground_truth import SET_UP_SECONDS
 from tests.harness.simulation.invariant_checks import InvariantChecker
 from tests.harness.simulation.invariants import disruptions, features
 from tests.harness.simulation.invariants.deletions import SERVING
@@ -71,8 +72,6 @@ _ACTIONS_BY_TYPE = {
     InstallPatches: Action.INSTALL_PATCHES,
     SetUserData: Action.UPDATE,
 }
-_SET_UP_SECONDS = 3600.0
-"""Without ``evenkeel-set-up``, only older VMs count as set up (docs/concepts/overview.md, "Extensions")."""
 _UNTRACED = frozenset({tags.SERIALS, tags.RESERVED_AT, tags.REQUESTED, tags.MANAGER, tags.SET_UP})
 
 
@@ -155,8 +154,17 @@ class DisruptionChecker(InvariantChecker):
         for one in self.members(ref):
             if one.life.phase in {Phase.STOPPING, Phase.STOPPED}:
                 self.stopped.pop(one.name, None)
-            if self.world.now - one.created_at <= _SET_UP_SECONDS:
-                self.without_extensions.discard(one.name.lower())
+            if self.world.now - one.created_at <= SET_UP_SECONDS:
+                self.remembered_by[one.name.lower()] = self._daemon_that_remembers(ref, one.name)
+
+    def _daemon_that_remembers(self, ref: ScaleSetRef, name: str) -> Process | None:
+        """Return the only process of the run, if its last pass saw that a VM was set up."""
+        options, controllers = self.world.options, self.world.controllers
+        if options.controllers != 1 or options.one_shots:
+            return None
+        seen = [report.observed for report in controllers.last_reports(ref) if report.observed]
+        knows = any(vm.name == name and vm.set_up for found in seen for vm in found.members)
+        return next(iter(controllers.services)) if knows else None
 
     def moment(self, ref: ScaleSetRef) -> Moment:
         """Return the fleet as it is now."""
@@ -189,7 +197,9 @@ class DisruptionChecker(InvariantChecker):
         """A first wave without rollouts, or with only adopted VMs, gets no edit. Later waves begin, and are not stopped again."""
         fleet = self.world.spec_of(ref)
         are_all_adopted = bool(vms) and self.adopted.issuperset(map(str.lower, vms))
-        if fleet and (are_all_adopted or not fleet.update.is_given):
+        if fleet and (
+            not fleet.update.is_given or (are_all_adopted and not fleet.replaces_adopted)
+        ):
             self.images_not_tried |= {version_in(pool).image for pool in fleet.pools}
 
     def is_operated(self, vm: InstanceRecord) -> bool:

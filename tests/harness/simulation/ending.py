@@ -37,7 +37,7 @@ class Ending:
     def __init__(self, world: World) -> None:
         self._world = world
         self._states: dict[str, object] = {}
-        self._counts_at_rest: dict[str, object] = {}
+        self._counts_at_rest: dict[str, dict[str, int]] = {}
         self.changed_at: dict[str, float] = {}
         self.began = float("inf")
 
@@ -144,7 +144,7 @@ class Ending:
     def _check_rest(self, it: Situation, obstacle: str) -> None:
         world = self._world
         world.record.hit(f"ended with {obstacle or 'all work done'}")
-        self._counts_at_rest[it.fleet.ref.name] = it.ranges
+        self._counts_at_rest[it.fleet.ref.name] = {pool.name: most for pool, _, most in it.ranges}
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
         world.report_all("I42", outcomes.costs_are_within_limit(it))
         world.report_all("I44", world.neighbour.losses())
@@ -235,8 +235,8 @@ class Ending:
         A maintenance that Azure still offers after one attempt is tried again a day later. The autoscaler may have lowered a
         count just before its daemon was stopped.
         """
-        ranges = self._situation(ref).ranges
-        if ranges != self._counts_at_rest.get(ref.name, ranges):
+        at_rest = self._counts_at_rest.get(ref.name, {})
+        if any(most < at_rest.get(pool.name, 0) for pool, _, most in self._situation(ref).ranges):
             return True
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 
+SET_UP_SECONDS = 3600.0
+"""Without ``evenkeel-set-up``, older VMs count as set up (docs/reference/tags.md, "When tags are lost")."""
 _DISK_AGE_SECONDS = 60.0
 """A disk that is older than the VM of the same name by less than this may belong to that VM."""
 _SHOWN_RUNNING = frozenset({Phase.RUNNING, Phase.RESTARTING, Phase.MAINTAINING})
@@ -44,6 +46,7 @@ class GroundTruth:
     controller has assigned to another pool. ``copies``, ``adopted`` and ``without_extensions`` are VMs
     that people copied with their tags, had adopted, or removed the extensions of, in lower case; ``by_people`` are
     VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM.
+    ``remembered_by`` is the process, if any, that knew a new VM to be set up when its scale set lost its tags.
     """
 
     replacements: frozenset[str] = frozenset()
@@ -74,6 +77,7 @@ class GroundTruth:
         self.copies: set[str] = set()
         self.adopted: set[str] = set()
         self.without_extensions: set[str] = set()
+        self.remembered_by: dict[str, Process | None] = {}
         self.by_people: set[str] = set()
         self._changed_by_others: set[str] = set()
 

@@ -166,7 +166,7 @@ class InvariantChecker(GroundTruth):
         commits.spec_is_in_commit(self, change)
         isolation.only_valid_specs(self, process, change)
         if change.verb == "operate":
-            extensions.only_on_new_vms(self, change)
+            extensions.only_on_new_vms(self, process, change)
         if change.deletes:
             if change.intent and change.intent.fleet:
                 change.wanted = self.wanted(process, change.intent.fleet)

@@ -13,6 +13,7 @@ from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
 from tests.harness.simulation.approval_tokens import tokens_for
+from tests.harness.simulation.ground_truth import SET_UP_SECONDS
 from tests.harness.simulation.moments import version_of
 from tests.harness.simulation.options import Event
 
@@ -219,7 +220,8 @@ class People:
         world, now = self._world, self._world.checker.moment(ref)
         unfinished = now.members.keys() & now.healthy - now.proven
         for name in sorted(unfinished) if ref.name in world.checker.wiped else ():
-            world.events.request(Action.REPLACE, ref, name)
+            if now.at - now.vms[name].created_at > SET_UP_SECONDS:
+                world.events.request(Action.REPLACE, ref, name)
 
     def _release_strangers(self, ref: ScaleSetRef) -> None:
         """Say that the VMs which others have created are not to be managed."""

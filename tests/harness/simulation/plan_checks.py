@@ -57,7 +57,7 @@ def violations(
         ("I9", words) for words in inferred_deletions_are_limited(observed, plan, traits.max_delete)
     ]
     if traits.quorum:
-        found += [("I10", words) for words in quorum_is_kept(observed, plan)]
+        found += [("I10", words) for words in quorum_is_kept(observed, plan, traits)]
     found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]
     listed = _all_open_serials_listed(observed)
     for seen, part in () if _has_own_order(traits) else _pools(observed, plan, traits, fleet):
@@ -146,7 +146,7 @@ def _pools(
         )
 
 
-def quorum_is_kept(observed: Observed, plan: Plan) -> Iterator[str]:
+def quorum_is_kept(observed: Observed, plan: Plan, traits: Traits) -> Iterator[str]:
     """I10: a scale-in leaves a majority of healthy voters, and does not start while a voter joins or leaves."""
     lost, gone = _scale_in_victims(plan), set(plan.victims)
     if not lost:
@@ -162,8 +162,9 @@ def quorum_is_kept(observed: Observed, plan: Plan) -> Iterator[str]:
     # The deletion of a VM that does not serve costs no vote.
     is_vote_lost = any(phases[one] not in NOT_SERVING for one in lost)
     is_majority = left.count(Phase.RUNNING) * 2 > len(left)
-    # A spec without replicas has no majority to keep.
-    if is_vote_lost and not is_majority and plan.desired:
+    # The last voters of a spec without replicas cannot be confirmed by the hook.
+    needs_majority = plan.desired or (left and not traits.admit)
+    if is_vote_lost and not is_majority and needs_majority:
         yield f"{sorted(lost)} are deleted: {left.count(Phase.RUNNING)} of {len(left)} voters are left healthy"
 
 

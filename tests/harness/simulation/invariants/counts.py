@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from math import inf
+from math import ceil, inf
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.replicas import parse_counts
+from controller.core.model.tag_values import joined
+from controller.core.model.tags import REPLICAS
+from controller.core.rollout.progress import key_of_pool
 from providers.base import ScaleSetRequest
 from tests.harness.simulation.moments import first_name, recorded_count
 
@@ -20,7 +24,7 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _LEAD_MINUTES = 20
-"""VMs are created or started at most this long before they must serve."""
+"""VMs are created or started at most this long before they must serve, unless one has taken longer."""
 _SHORTEST_OFF_MINUTES = 30
 _DAY = 86_400.0
 
@@ -46,6 +50,12 @@ def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bo
     return bool(period["from"] + later <= at / 60 < (period["until"] or inf) - earlier)
 
 
+def _recorded_lead(pool: Pool, moment: Moment) -> int:
+    """Return the minutes that the slowest start of a VM has taken, as the scale set records it."""
+    entry = parse_counts(joined(moment.set_tags, REPLICAS)).get(key_of_pool(pool.name))
+    return ceil(entry.state.startup.lead.total_seconds() / 60) if entry else 0
+
+
 def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
     """Return the lowest and the highest count that schedules leave at a time. Clocks may be wrong by a minute."""
     rules, traits, at = pool.autoscale, world.options.traits, moment.at
@@ -54,10 +64,12 @@ def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
     raised = max((schedule.min_replicas for schedule in rules.schedules), default=0)
     low = raised * _applies(traits.schedule, at, later=0, earlier=1)
     running = min((schedule.min_replicas for schedule in rules.off_hours), default=inf)
-    is_above = (recorded_count(pool, moment) or 0) > running
-    earlier = _LEAD_MINUTES + _SHORTEST_OFF_MINUTES * is_above
-    if not _applies(traits.off_hours, at, later=1, earlier=earlier):
+    lead = max(_LEAD_MINUTES, _recorded_lead(pool, moment) + 1)
+    if not _applies(traits.off_hours, at, later=1, earlier=lead):
         return low, inf
+    if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
+        # It is too late to lower the count, but it must not rise, except by VMs that run already.
+        running = max(running, (recorded_count(pool, moment) or 0) + len(world.checker.adopted))
     raised *= _applies(traits.schedule, at, later=-_LEAD_MINUTES, earlier=-1)
     return low, max(raised, running)
 

@@ -193,8 +193,11 @@ def _is_substitute(moment: Moment, name: str) -> bool:
 
 
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
-    """For the fleet (None), count the VMs that other pools lack. They do not keep a VM whose own pool is whole without it."""
-    if pool is not None or len(one.others(one.pool, lambda at: at.serving)) < one.pool.replicas:
+    """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a successor and is whole without it."""
+    own = one.others(one.pool, lambda at: at.serving)
+    if pool is not None or len(own) < one.pool.replicas:
+        return 0
+    if not any(_is_substitute(at, name) for at in one.moments for name in own):
         return 0
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
     return sum(
