@@ -12,7 +12,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.resources import is_disk
 from tests.harness.crash import is_off
 from tests.harness.simulation.change import Change, FleetView
-from tests.harness.simulation.moments import first_name
+from tests.harness.simulation.moments import first_name, is_left_behind, version_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -92,9 +92,14 @@ class GroundTruth:
     def peers(self, ref: ScaleSetRef, name: str) -> list[InstanceRecord]:
         """Return the managed VMs in the same pool as this one that are not being deleted."""
         pool = self.pools.get(name.lower(), "")
-        return [
+        found = [
             one for one in self.active_members(ref) if self.pools.get(one.name.lower(), "") == pool
         ]
+        own = next((vm for vm in found if vm.name.lower() == name.lower()), None)
+        if own is None:
+            return found
+        named = own.tags.get(tags.POOL, "")
+        return [vm for vm in found if not is_left_behind(vm, named, version_of(own))]
 
     def active_members(self, ref: ScaleSetRef) -> list[InstanceRecord]:
         """Return the managed VMs that are not being deleted."""

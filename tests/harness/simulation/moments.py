@@ -119,7 +119,17 @@ def first_name(pool: str) -> str:
 def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
     """Return the pool of a VM; None if the spec no longer has it."""
     name = first_name(vm.tags.get(tags.POOL, ""))
-    return next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
+    found = next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
+    return None if found is None or is_left_behind(vm, found.name, version_in(found)) else found
+
+
+def is_left_behind(vm: InstanceRecord, pool: str, wanted: Version) -> bool:
+    """Whether the pool of a VM has got another name, another template and another size, which makes it another pool."""
+    if pool in {"", vm.tags.get(tags.POOL, pool)}:
+        return False
+    own = version_of(vm)
+    has_template = (own.image, own.user_data) == (wanted.image, wanted.user_data)
+    return not has_template and own.has_scarce_size != wanted.has_scarce_size
 
 
 def domain_of(vm: InstanceRecord | InstanceRequest | Instance | Create) -> str:
