@@ -161,6 +161,16 @@ def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:
     return replace(found, detail=words)
 
 
+def _adopted_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """No VM gives way to one whose adoption may still fail. A scale-in that waits for approval is shown all the same."""
+    context = ledger.context
+    pool = context.pools.get(proposal.member.name)
+    joining = context.members_of(pool, context.adopting) if pool else context.adopting
+    if not joining or is_scale_in_unapproved(context):
+        return None
+    return Blocked(Prevented.IN_PROGRESS, f"it is kept until {joining[0].name} has been adopted")
+
+
 def _successor_is_described(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """No VM makes way for one that an incomplete template cannot create, not even a VM that is off: it has its disks."""
     has_failed = proposal.reason in {Reason.EVICTED, Reason.FAILED_CREATE}
@@ -279,6 +289,7 @@ RULES = (
     Rule(_majority, _SHRINKING | WORK),
     Rule(_promises, Kind.SCALE_IN),
     # What it must get in return.
+    Rule(_adopted_first, _SHRINKING),
     Rule(_has_successor, Kind.DISRUPTION),
     Rule(_successor_fits, WORK),
     Rule(_successor_in_place, WORK),

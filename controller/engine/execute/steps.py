@@ -28,7 +28,6 @@ from controller.core.companions import records as companion_records
 from controller.core.context import exact_times, memory_updates
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
-from controller.core.model.tags import OWNER
 from controller.engine.execute.companions import CompanionWriter
 from controller.engine.execute.creation import create_members, prepare_slots
 from controller.engine.execute.deletion import batch_may_run, delete_members
@@ -57,7 +56,7 @@ from controller.engine.execute.scale_set_writes import (
     reserve,
     write_settled,
 )
-from controller.spec.values import Action, DeletionMode
+from controller.spec.values import DeletionMode
 from providers.base import TagChange
 from providers.errors import Forbidden, ProviderError, Rejected
 
@@ -148,8 +147,7 @@ async def change_tags(
         except PASS_ENDING_ERRORS as error:
             progress = progress.stopped_with(refused(Verb.TAG, step.instance, error))
         except ProviderError as error:
-            note = progress.stopped_with if _is_counted_on(work, step) else progress.with_failure
-            progress = note(refused(Verb.TAG, step.instance, error))
+            progress = progress.with_failure(refused(Verb.TAG, step.instance, error))
             if isinstance(error, Rejected | Forbidden):
                 memory = memory_updates.after_refused_tags(
                     progress.memory, step.instance, work.clock.now
@@ -160,13 +158,6 @@ async def change_tags(
                 work, progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why)), step
             )
     return progress
-
-
-def _is_counted_on(work: ExecutionContext, step: Tag) -> bool:
-    """Whether a step adopts a VM, and the plan scales in as if that had succeeded."""
-    plan, is_adoption = work.plan, step.reason is Reason.ADOPT and OWNER in step.tags
-    deallocates = any(operation.action is Action.DEALLOCATE for operation in plan.operations)
-    return is_adoption and (plan.requested_deletions > 0 or deallocates)
 
 
 async def change_companions(work: ExecutionContext, progress: Progress) -> Progress:

@@ -86,7 +86,7 @@ def test_deleting_vm_is_not_adopted() -> None:
 
 
 def test_adoption_deletes_no_vm_without_approval() -> None:
-    """If ``replicas`` has no room for an adopted VM, another one is deleted only after an approval."""
+    """If ``replicas`` has no room for an adopted VM, another one is deleted only after an approval and the adoption."""
     fleet = a_fleet(3, adopt=("legacy-1",))
     for is_owned in (False, True):
         joining = replace(UNMANAGED, owned=is_owned)
@@ -99,7 +99,8 @@ def test_adoption_deletes_no_vm_without_approval() -> None:
         assert batches.delete_batch(fleet, made) == ()
         assert guard.check(fleet, seen, made, NOW) == ()
         approved = replace(fleet, approval=made.approval.token)
-        assert len(batches.delete_batch(approved, plan(approved, seen, Memory(), NOW))) == 1
+        batch = batches.delete_batch(approved, plan(approved, seen, Memory(), NOW))
+        assert len(batch) == (1 if is_owned else 0)
 
 
 def test_scale_in_after_adoption_needs_no_approval() -> None:
@@ -248,8 +249,9 @@ def test_second_adoption_needs_its_own_approval() -> None:
     own, fleet = members_in({"1": 1, "2": 1, "3": 1}), a_fleet(3, adopt=("legacy-1",))
     seen = observed([*own, UNMANAGED])
     fleet = replace(fleet, approval=plan(fleet, seen, Memory(), NOW).approval.token)
-    first = plan(fleet, seen, Memory(), NOW)
-    left = [one for one in (*own, after_tags(UNMANAGED, first)) if one.name not in first.victims]
+    adopted = [*own, after_tags(UNMANAGED, plan(fleet, seen, Memory(), NOW))]
+    first = plan(fleet, observed(adopted), Memory(), NOW)
+    left = [one for one in adopted if one.name not in first.victims]
 
     def plan_with(member: Member, approved: str) -> Plan:
         scale_set = replace(a_scale_set(), tags={tags.APPROVED: approved})

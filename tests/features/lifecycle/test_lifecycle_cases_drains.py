@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -163,18 +163,37 @@ def test_protected_vm_is_not_reimaged() -> None:
     assert (web.requests, "Protected" in web.waits) == ([], True)
 
 
-def test_failed_adoption_deletes_nothing() -> None:
-    """A scale-in that makes room for an adopted VM waits until that has got its tags."""
-    web = RunningFleet(replicas=2, template=template(health=None))
+def with_failing_adoption(**spec: Any) -> RunningFleet:
+    """A fleet that is to adopt ``db`` in the place of its first VM, but cannot tag it."""
+    web = RunningFleet(
+        {"consul": HookResult.DONE}, replicas=2, template=template(health=None), **spec
+    )
     web.scenario(foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "db", zone="3"),))
     web.skip(3)
     web.edit(adopt=["db"], scaleIn={"remove": [vm(1)]})
     web.missing = 1
-    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.SERVER_ERROR, times=2),))
-    web.one_pass()
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.SERVER_ERROR, 99, instance="db"),))
+    assert web.one_pass().plan.victims == (vm(1),)
+    return web
+
+
+@pytest.mark.parametrize("drain", [None, HOOK], ids=["deleted", "drained"])
+def test_failed_adoption_deletes_nothing(drain: dict[str, Any] | None) -> None:
+    """A scale-in that makes room for an adopted VM begins only when that has got its tags."""
+    web = with_failing_adoption(drain=drain)
     web.approve()
-    assert web.one_pass().plan.requested_deletions == 1
-    assert web.requests == []
+    web.run(3)
+    assert (web.requests, web.hooks.called, web.disruption_records) == ([], [], {})
+    web.scenario(failures=())
+    web.converge()
+    assert web.names("delete") == [vm(1)]
+
+
+def test_failed_adoption_stops_no_other_work() -> None:
+    """A VM is restarted on request while a scale-in waits for an adoption that keeps failing."""
+    web = with_failing_adoption()
+    web.ask(vm(2), action=Action.RESTART)
+    web.until(lambda: web.names("restart") == [vm(2)], 5)
 
 
 def test_adopted_name_may_begin_with_digit() -> None:
