@@ -48,10 +48,13 @@ def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord])
 
 
 def may_have_stopped_traffic(context: PlanningContext, records: Iterable[DisruptionRecord]) -> bool:
-    """Whether the drains that a plan leaves may have changed backend pools. A role that can never read these changes none."""
-    pools = context.observed.backend_pools.values()
+    """Whether a migration, or the drains that a plan leaves, may have changed backend pools. A role that can never read these changes none."""
+    pools, old_set = context.observed.backend_pools.values(), context.observed.old_set
     are_read = bool(pools) and not any(pool.error for pool in pools)
     is_stored = read_pace(context.observed).may_have_stopped_traffic
+    are_old_read = context.fleet.drain and old_set and any(vm.traffic for vm in old_set.vms)
+    if context.fleet.migration and (are_old_read or is_stored):
+        return True
     return (are_read or is_stored) and bool(_drained(context, records))
 
 

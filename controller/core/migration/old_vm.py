@@ -50,11 +50,12 @@ class Next:
 
 @dataclass(frozen=True, slots=True)
 class MarkedVm:
-    """An old VM with a recorded mark."""
+    """An old VM with a recorded mark. ``may_be_drained``: its backend pools may have been changed."""
 
     state: State
     memory: Memory
     vm: OldVm
+    may_be_drained: bool = False
 
     def leave(self, why: str) -> Next:
         """Continue to take a VM that is on out of service."""
@@ -102,7 +103,7 @@ class MarkedVm:
             return Next(
                 self._step(OldVmAction.ALLOW_TRAFFIC, "it is needed again", pools), calls=calls
             )
-        if refused and (self.state.fleet.drain or not all(self.vm.traffic.values())):
+        if refused and (self.may_be_drained or not all(self.vm.traffic.values())):
             return self._waits(Prevented.DRAIN_STUCK, refused)
         return Next(calls=calls)
 

@@ -11,6 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import count_members
+from controller.core.disruption.pace import read_pace
 from controller.core.gate.old_set import OldSetGate
 from controller.core.migration import share
 from controller.core.migration.old_vm import MarkedVm, Next
@@ -134,7 +135,10 @@ def _serving(context: PlanningContext, draft: PlanDraft) -> int:
 
 def _decide(context: PlanningContext, state: State, new: int) -> _Work:
     marks = state.marks
-    marked = [MarkedVm(state, context.memory, one) for one in state.vms if one.name in marks]
+    drained = read_pace(context.observed).may_have_stopped_traffic
+    marked = [
+        MarkedVm(state, context.memory, one, drained) for one in state.vms if one.name in marks
+    ]
     direction = state.migration.direction
     if state.is_undone:
         return _Work({})

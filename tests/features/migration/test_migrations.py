@@ -146,6 +146,15 @@ def test_unreadable_pool_undoes_no_drain() -> None:
     fleet.until(lambda: fleet.old_serving, 15)
 
 
+def test_older_role_can_go_back() -> None:
+    """A migration that could never read the backend pool has not changed it, so its way back does not wait for that."""
+    fleet = MigratingFleet(1, drain={"timeoutMinutes": 1})
+    fleet.scenario(backend_pools=(PoolFault(PoolProblem.FORBIDDEN),))
+    fleet.until(lambda: fleet.old_names("deallocate"), 20)
+    fleet.edit(migration="Back")
+    fleet.until(lambda: fleet.plan.migration.state == "Undone", 20)
+
+
 def test_windows_and_pace() -> None:
     """Nothing begins in a closed window, and perHour spaces the old VMs; the way back waits for neither."""
     fleet = MigratingFleet()
