@@ -6,20 +6,21 @@ import random
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from controller.core import guard
-from controller.core.model.availability import is_surely_off
-from controller.core.model.observed import Memory, Observed, Serials
+from controller.core.model.availability import LEAVING, classify, is_surely_off
+from controller.core.model.observed import Member, Memory, Observed, Serials
+from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Plan, Tag
 from controller.core.model.tags import POOL
 from controller.core.plan import plan
 from controller.core.protection import limits
 from controller.spec.values import Fleet
-from providers.base import Extension, Instance, ProvisioningState
+from providers.base import Extension, Health, Instance, PowerState, Priority, ProvisioningState
 from tests.harness import invariants
-from tests.harness.builders import NOW, a_scale_set
+from tests.harness.builders import NOW, a_fleet, a_member, a_scale_set, observed
 from tests.harness.random_fleets import (
     MEMORIES,
     created_member,
@@ -36,6 +37,10 @@ pytestmark = pytest.mark.slow
 WORLDS = {"fleet": fleets(), "seen": observations(), "memory": MEMORIES}
 FEW = settings(max_examples=60, deadline=None, derandomize=True)
 PASSES = 12
+ADOPTED_AND_EVICTED = replace(
+    a_member(1, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED, tags={}),
+    fingerprint=None,
+)
 
 
 def violations(fleet: Fleet, seen: Observed, memory: Memory, made: Plan) -> list[str]:
@@ -96,14 +101,21 @@ def test_reachable_skew_is_not_higher(fleet: Fleet, seen: Observed, memory: Memo
 @pytest.mark.slow
 @FEW
 @given(**WORLDS)
+@example(fleet=a_fleet(1), seen=observed([ADOPTED_AND_EVICTED]), memory=Memory())
 def test_fleet_converges(fleet: Fleet, seen: Observed, memory: Memory) -> None:
     """If nothing is blocked, a fleet reaches its desired number in a few passes, and then nothing is planned."""
     fleet, seen = without_obstacles(fleet, seen)
     made = plan(fleet, seen, Memory((), memory.overshoot_frozen), NOW)
     for _ in range(PASSES):
         seen = carried_out(made, seen)
+        if any(one.reason is Prevented.AVAILABILITY for one in made.blocked):
+            seen = replace(seen, members=tuple(map(serving_at_last, seen.members)))
         made = plan(fleet, seen, Memory((), made.overshoot_frozen), NOW)
-    assert (made.steps, made.blocked, made.observed) == ((), (), made.desired)
+    # An adopted VM that has failed or was evicted is replaced, but only its owner deletes it.
+    adopted = {member.name for member in seen.members if member.adopted}
+    left = [one for one in made.blocked if one.reason is Prevented.NOT_OURS and one.optional]
+    assert {one.instance for one in left} <= adopted
+    assert (made.steps, list(made.blocked), made.observed) == ((), left, made.desired)
 
 
 @pytest.mark.slow
@@ -124,6 +136,19 @@ def test_many_plans_are_safe(fleet: Fleet, seen: Observed, memory: Memory) -> No
     made = plan(fleet, seen, memory, NOW)
     assert violations(fleet, seen, memory, made) == []
     assert guard.check(fleet, seen, made, NOW) == ()
+
+
+def serving_at_last(member: Member) -> Member:
+    """A VM after the start or recovery that a scale-in waits for. One that has failed or is being deleted stays so."""
+    if classify(member.instance, NOW) in LEAVING:
+        return member
+    instance = replace(
+        member.instance,
+        provisioning_state=ProvisioningState.SUCCEEDED,
+        power_state=PowerState.RUNNING,
+        health=Health.HEALTHY,
+    )
+    return replace(member, instance=instance)
 
 
 def with_extension(instance: Instance, extension: Extension | None) -> Instance:

@@ -145,7 +145,7 @@ class Prevented(StrEnum):
     APPROVAL = "Approval"
     """A large deletion, that of a removed pool, or a new fleet with the name of one without a spec waits for approval."""
     NOT_OURS = "NotOurs"
-    """The VM is unmanaged, or is being adopted in this pass."""
+    """The VM is unmanaged, is being adopted in this pass, or was adopted and has failed or been evicted."""
     UNKNOWN_MEMBER = "UnknownMember"
     """VMs of the scale set probably belong to the fleet, but have lost its tags."""
     UNIFORM_SET = "UniformSet"
