@@ -59,6 +59,7 @@ def old_vms(context: PlanningContext) -> int:
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
 
 
+@once_per_context
 def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
     by_phase, pools = context.by_phase, context.pools
