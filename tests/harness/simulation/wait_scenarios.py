@@ -119,6 +119,7 @@ WAITS = {
                 drain={"timeoutMinutes": 1, "hooks": ["leave"], "onFailure": "Wait"},
             ),
             hooks=Hooks.FAILING,
+            seconds=480.0,  # The hook must still fail when the timeout of the drain is over.
         ),
     ),
     "bad image": WaitScenario((_P.NOT_SERVING,), _world(2, Event.BAD_IMAGE)),

@@ -35,7 +35,7 @@ _WHOLE = claims._accepted_content
 _known_before: dict[str, set[str]] = {}
 
 
-def _ready_when_created(_fleet: Any, plan: Any, *_others: Any) -> Condition:
+def _ready_when_created(_fleet: Any, _observed: Any, plan: Any, *_others: Any) -> Condition:
     truth = ConditionStatus.TRUE if plan.observed >= plan.desired else ConditionStatus.FALSE
     return Condition("Ready", truth, "AsDesired", f"{plan.desired} desired")
 

@@ -124,7 +124,11 @@ BUGS: Mapping[str, Bug] = {
     ),
     "no-power-state-is-failed-creation": Bug(
         "a VM for which Azure shows no power state counts as a failed creation",
-        ((phase, "_running_phase", _failed_without_power_state), NO_GUARD),
+        (
+            (phase, "_running_phase", _failed_without_power_state),
+            (failed_instances, "_other_without_power_state", lambda *_: None),
+            NO_GUARD,
+        ),
         Search(options=quiet_options(faults={Fault.POWER_HIDDEN: 12.0})),
     ),
     "switched-off-fleet-deleted": Bug(
