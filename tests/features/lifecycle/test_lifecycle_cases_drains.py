@@ -424,7 +424,7 @@ def test_no_drain_while_another_returns() -> None:
     web.until(
         lambda: web.disruption_records.get(vm(1)) and web.disruption_records[vm(1)].drained_at
     )
-    web.region.make_unhealthy(vm(5))
+    web.region.make_unhealthy(vm(4))
     web.until(lambda: web.sent("restore"))
     assert web.names("drain") == [vm(2)]
 
