@@ -115,15 +115,20 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     members, now = _active(fleet, observed), observed.observed_at
     stored = _entries(fleet, observed, members, text)
     existing = _count(fleet, observed, members, stored)
+    # No count has asked for a VM that a person adds, so it does not show that an entry is outdated.
+    scaled = [vm for vm in members if vm.owned and tags.SURPLUS not in vm.instance.tags]
+    asked_for = _count(fleet, observed, scaled, stored) if scaled != members else existing.copy()
     if created_at := _newer_than_tags(observed):
         # The list of warm VMs is as old. Once this pass has written the tags, nothing shows that.
-        existing.update(
+        started = Counter(
             vm.pool or "" for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING
         )
-        for pool in (one for one in fleet.pools if one.autoscale and one.name in stored):
-            entry = stored[pool.name]
-            if existing[pool.name] > entry.count and (entry.state.since or now) < created_at:
-                stored[pool.name] = _with_all(entry, existing[pool.name])
+        existing, asked_for = existing + started, asked_for + started
+    for pool in fleet.pools:
+        entry, size = stored.get(pool.name), asked_for[pool.name]
+        if entry and _is_outdated(fleet, pool, entry, size, created_at):
+            state = replace(entry.state, count=size, since=None, override=None)
+            stored[pool.name] = entry.with_state(state)
     # Without an entry, the pool has had ``replicas`` so far, or rules that are lost with the tags. Both may have wanted all its VMs.
     for pool in fleet.pools:
         if pool.autoscale and (size := existing[pool.name]):
@@ -150,9 +155,16 @@ def _newer_than_tags(observed: Observed) -> datetime | None:
     return max(filter(None, times), default=None)
 
 
-def _with_all(one: PoolCount, existing: int) -> PoolCount:
-    """Return an entry from an earlier time with the VMs that exist as its count."""
-    return one.with_state(replace(one.state, count=existing, since=None, override=None))
+def _is_outdated(
+    fleet: Fleet, pool: Pool, entry: PoolCount, size: int, created_at: datetime | None
+) -> bool:
+    """Whether an autoscaled pool has grown since its entry: a tool has restored the tags, or a version without them has scaled it."""
+    if pool.autoscale is None or size <= entry.count:
+        return False
+    additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(entry.highest)
+    since = entry.state.since
+    has_newer_vm = created_at is not None and since is not None and since < created_at
+    return has_newer_vm or size > entry.highest + warm_members(pool) + additional
 
 
 def stored_text(observed: Observed) -> str:
@@ -270,7 +282,7 @@ def _in_force(
         )
     stored = stored and _plausible(pool, stored, now)
     found = (
-        _autoscaled(fleet, pool.autoscale, stored, existing, now)
+        _autoscaled(pool.autoscale, stored, existing, now)
         if pool.autoscale
         else _fixed(pool, stored, existing, now)
     )
@@ -296,15 +308,10 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
 
 
 def _autoscaled(
-    fleet: Fleet, rules: Autoscale, stored: PoolCount | None, existing: int, now: datetime
+    rules: Autoscale, stored: PoolCount | None, existing: int, now: datetime
 ) -> PoolCount:
     basis = basis_of(rules)
     found = stored or PoolCount(State(existing), existing, basis=basis)
-    additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(found.highest)
-    if existing > found.highest + rules.warm_members + additional:
-        # The tag ``evenkeel-replicas`` is from an earlier time: a tool has restored it, or a version that does not know it has
-        # scaled the fleet.
-        found = _with_all(found, existing)
     state = replace(found.state, spec_replicas=None)
     # An edit that was reverted or changed again leaves another number.
     edit = found.edit if found.edit and found.edit.basis == basis else None

@@ -96,7 +96,8 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
     """
     words = f"{removed} of {members} VMs would be deleted"
     if removed and adopted:
-        why = f"{words}, {adopted} of them because spec.adopt adds VMs; set spec.replicas to {members} to keep all"
+        field = "minReplicas" if any(pool.autoscale for pool in fleet.pools) else "spec.replicas"
+        why = f"{words}, {adopted} of them because spec.adopt adds VMs; set {field} to {members} to keep all"
         return approval_for(fleet, Cause.ADOPTION, why, used, now)
     large = f"more than {APPROVAL_SHARE_PERCENT} % and more than {APPROVAL_COUNT}"
     if is_large_deletion(removed, members):

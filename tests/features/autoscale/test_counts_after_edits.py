@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
+from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import SIZES, template
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
@@ -112,3 +113,17 @@ def test_restored_tags_stop_no_vm(warm: int) -> None:
     assert (web.serving, web.recorded()) == (serving, 5)
     web.needs = 4
     web.reach(4, minutes=30)
+
+
+@pytest.mark.parametrize("added", [1, 8])
+def test_adopted_vms_raise_no_count(added: int) -> None:
+    """However many VMs a full pool adopts, its override holds, and none is deleted without an approval."""
+    web = ScalingFleet(3, autoscale=autoscale())
+    web.scale(3, minutes=600)
+    names, soon = [f"db{number}" for number in range(added)], web.region.clock.elapsed + 1
+    web.scenario(foreign_instances=tuple(ForeignInstance(soon, name, zone="3") for name in names))
+    web.skip(3)
+    web.edit(adopt=names)
+    web.run(30)
+    assert (web.sent("delete"), web.recorded(), web.decision.cause) == ([], 3, "Override")
+    assert f"set minReplicas to {3 + added} to keep all" in web.said

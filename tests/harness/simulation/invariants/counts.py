@@ -68,8 +68,8 @@ def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
     if not _applies(traits.off_hours, at, later=1, earlier=lead):
         return low, inf
     if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
-        # It is too late to lower the count, but it must not rise, except by VMs that run already.
-        running = max(running, (recorded_count(pool, moment) or 0) + len(world.checker.adopted))
+        # It is too late to lower the count, but it must not rise.
+        running = max(running, recorded_count(pool, moment) or 0)
     raised *= _applies(traits.schedule, at, later=-_LEAD_MINUTES, earlier=-1)
     return low, max(raised, running)
 
