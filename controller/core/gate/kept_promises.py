@@ -1,6 +1,7 @@
 """A scale-in keeps the quorum and the ``spare: Zone`` of the new count, and first moves VMs to emptier domains if it must.
 
-A move is a creation beyond the count. The scale-in then deletes one VM more.
+A move is a creation beyond the count. The scale-in then deletes one VM more. The voters of all pools are one group, so
+the move may be in another pool than the surplus.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.promises import Counts, Survival
@@ -61,7 +62,7 @@ class KeptPromises:
         if member.name not in self.places and is_broken(self.context, member):
             return True
         promises, after = self.promises, self.without(member)
-        if promises.lacking(after.present, survival) > promises.lacking(self.present, survival):
+        if after.lacking(survival) > self.lacking(survival):
             return False
         # Until the promise is kept, one surplus VM stays: without it nothing would be moved any more.
         goes_on = after.left[survival.pool] > survival.count
@@ -70,6 +71,17 @@ class KeptPromises:
             if promises.survivors(then, survival) < min(least, survival.needed):
                 return False
         return True
+
+    def lacking(self, survival: Survival) -> int:
+        """Count the moves that a promise needs. VMs that a pool is still to get can be created where they help."""
+        pools = self.promises.pools(survival)
+        uncreated = sum(max(0, pool.count - self.left[pool.name]) for pool in pools)
+        return max(0, self.promises.lacking(self.present, survival) - uncreated)
+
+    def room(self, survival: Survival, pool: Pool, domain: str) -> int:
+        """Count the moves that new VMs of a pool in a domain would make."""
+        filled = self.present + Counter({(pool.name, domain): survival.most})
+        return self.lacking(survival) - replace(self, present=filled).lacking(survival)
 
     def without(self, member: Member) -> KeptPromises:
         """Return the rule after the deletion of a VM."""
@@ -129,29 +141,29 @@ def _is_young(context: PlanningContext, member: Member) -> bool:
     return created is None or context.now - created < _ON_TRIAL
 
 
-def moves(context: PlanningContext, active: Sequence[Member], pool: Pool) -> dict[str, int]:
-    """Return how many VMs each domain lacks for the scale-in of a pool; nothing if deletions alone can keep the promise."""
-    if rule := for_scale_in_of(context, active):
-        survival = rule.promises.survival(pool.name)
-        if survival and rule.promises.lacking(rule.present, survival):
-            present = rule.promises.by_domain(rule.present, survival.pool)
-            return {name: max(0, survival.most - number) for name, number in present.items()}
-    return {}
+def moves(
+    context: PlanningContext, active: Sequence[Member], shrinking: Pool
+) -> Iterator[tuple[Pool, int, dict[str, int]]]:
+    """Yield each pool whose new VMs would let a scale-in go on, with how many it gets now and the room in each domain.
 
-
-def at_a_time(context: PlanningContext, pool: Pool, room: Mapping[str, int]) -> int:
-    """Return how many VMs are created now for these moves: none while others change, and at most the surge."""
-    by_phase = context.by_phase
+    There are none while other VMs change, and at most as many as the surge.
+    """
+    by_phase, rule = context.by_phase, for_scale_in_of(context, active)
+    survival = rule.promises.survival(shrinking.name) if rule else None
     is_changing = by_phase.creating or by_phase.deleting or context.decisions.replacing
-    if is_changing or context.lost or is_scale_in_unapproved(context):
-        return 0
-    return min(sum(room.values()), max(1, budget_of(context.fleet, pool).surge))
+    if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
+        return
+    for pool in sorted(rule.promises.pools(survival), key=lambda pool: pool is not shrinking):
+        room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
+        if any(room.values()) and rule.left[pool.name] >= pool.count:
+            surge = max(1, budget_of(context.fleet, pool).surge)
+            yield pool, min(rule.lacking(survival), surge), room
 
 
 def without_successor(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why a surplus VM must not take the place of this one: its own domain needs it, or VMs are to be moved first."""
     if rule := for_scale_in_of(context, context.by_phase.active):
         survival = rule.promises.survival(context.pools[member.name].name)
-        if survival and rule.promises.lacking(rule.without(member).present, survival):
+        if survival and rule.without(member).lacking(survival):
             return Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {survival.name}")
     return None

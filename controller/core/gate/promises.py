@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
+from itertools import combinations
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.placement import spread
@@ -14,7 +15,7 @@ from controller.core.placement import spread
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
 
 Counts: TypeAlias = "Counter[tuple[str, str]]"
 """VMs by the name of their pool and their domain."""
@@ -68,10 +69,27 @@ class Promises:
         present = self.by_domain(counts, survival.pool)
         return present.total() - max(present.values(), default=0)
 
+    def pools(self, survival: Survival) -> list[Pool]:
+        """Return the pools whose VMs keep a promise together."""
+        return [pool for pool in self.fleet.pools if survival.pool in {None, pool.name}]
+
     def lacking(self, counts: Counts, survival: Survival) -> int:
-        """Count the VMs that emptier domains must gain before deletions alone can reach the count and keep the promise."""
-        present = self.by_domain(counts, survival.pool).values()
-        return max(0, survival.count - sum(min(number, survival.most) for number in present))
+        """Count the VMs that emptier domains must gain before deletions alone can reach the counts and keep the promise.
+
+        The VMs that can stay are a maximum flow from pools to domains, which equals the minimum cut: some domains are full,
+        and in the others each pool keeps all that it has and wants.
+        """
+
+        def staying(others: Sequence[str]) -> int:
+            in_others = sum(
+                min(pool.count, sum(counts[pool.name, domain] for domain in others))
+                for pool in self.pools(survival)
+            )
+            return in_others + survival.most * (len(self.domains) - len(others))
+
+        sizes = range(len(self.domains) + 1)
+        cuts = (others for size in sizes for others in combinations(self.domains, size))
+        return survival.count - min(map(staying, cuts))
 
     def broken_by_move(self, counts: Counts, pool: str, origin: str, target: str) -> str | None:
         """Name the promise that gets worse if a VM in ``origin`` is replaced by one in ``target``; None if none does."""

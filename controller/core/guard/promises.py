@@ -101,9 +101,11 @@ def is_move(fleet: Fleet, vms: Sequence[Member], plan: Plan, pool: Pool) -> bool
     """Whether a pool gets VMs only in domains that have too few for the promise of its count, so that it may exceed the count."""
     group = None if fleet.quorum else pool
     needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
-    if not needed or len(_of_pool(vms, pool)) <= pool.count:
+    sharing = fleet.pools if fleet.quorum else [pool]
+    if not needed or all(len(_of_pool(vms, other)) <= other.count for other in sharing):
         return False
-    kept = (vm for vm in _of_pool(vms, group) if vm.is_normal and vm.name.lower() not in named)
+    # The VMs of other pools in a domain may be those that leave.
+    kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name.lower() not in named)
     present = _spread(fleet, kept)
     new = Counter(
         step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name

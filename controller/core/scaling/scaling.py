@@ -319,6 +319,10 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
         change = _change(current, pool)
         current.changes.append(change)
         current.after[pool.name] = change.after
+    for change in tuple(current.changes):
+        is_kept = any(found.reason is Prevented.PROMISE for found in change.blocked)
+        if is_kept and change.chosen and not change.deleted:
+            _move_first(current, change.pool)
     pools = current.context.fleet.pools
     return sorted(current.changes, key=lambda change: pools.index(change.pool))
 
@@ -330,31 +334,31 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
         return _grow_beside_unclaimed(current, pool, missing)
     present = current.context.domains(members)
     change = _shrink(current, pool, -missing) if missing else PoolChange(pool, present, present)
-    if not change.deleted and any(found.reason is Prevented.PROMISE for found in change.blocked):
-        change = _move_first(current, change)
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
         return change
     return replace(change, blocked=(*change.blocked, block_unclaimed(beside, 0)))
 
 
-def _move_first(current: _Round, kept: PoolChange) -> PoolChange:
-    """Add new VMs in emptier domains to a scale-in that waits for them."""
-    context, pool = current.context, kept.pool
-    room = kept_promises.moves(context, current.active, pool)
-    units = kept_promises.at_a_time(context, pool, room)
-    if not units:
-        return kept
-    change = _grow(replace(current, moves=room), pool, units)
-    # A domain that has enough VMs is not at a cap of the spec.
-    reasons = (found for found in change.blocked if found.reason is not Prevented.DOMAIN_CAP)
-    choices = tuple(
-        replace(choice, is_move=True, why=f"the scale-in needs it first; {choice.why}")
-        for choice in (change.placed.choices if change.placed else ())
-    )
-    return replace(
-        kept, placed=placement.PlacementResult(choices, ()), blocked=(*kept.blocked, *reasons)
-    )
+def _move_first(current: _Round, shrinking: Pool) -> None:
+    """Add new VMs in emptier domains for a scale-in that waits for them."""
+    context, changes = current.context, current.changes
+    for pool, units, room in kept_promises.moves(context, current.active, shrinking):
+        if context.fleet.quorum and (_victims(changes) or _created(changes)):
+            return  # Only one voter changes at a time.
+        new = _grow(replace(current, moves=room), pool, units)
+        # A domain that has enough VMs is not at a cap of the spec.
+        reasons = (found for found in new.blocked if found.reason is not Prevented.DOMAIN_CAP)
+        choices = tuple(
+            replace(choice, is_move=True, why=f"the scale-in needs it first; {choice.why}")
+            for choice in (new.placed.choices if new.placed else ())
+        )
+        position = [change.pool for change in changes].index(pool)
+        changes[position] = replace(
+            changes[position],
+            placed=placement.PlacementResult(choices, ()),
+            blocked=(*changes[position].blocked, *reasons),
+        )
 
 
 def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolChange:

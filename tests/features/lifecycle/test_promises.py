@@ -177,6 +177,27 @@ def test_scale_in_waits_for_needed_zone() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
+@pytest.mark.parametrize("order", ["ab", "ba"])
+def test_voter_moves_in_another_pool(order: str) -> None:
+    """If the only voter of a zone is in a pool that shrinks to 0, the other pool gets one there before it goes."""
+    web = Web(quorum={}, placement=TWO_ZONES, **pools(a=3))
+    web.edit(placement=THREE_ZONES, **pools(**{name: {"a": 3, "b": 2}[name] for name in order}))
+    web.converge()
+    web.edit(**pools(**{name: {"a": 3, "b": 0}[name] for name in order}))
+    web.forget()
+    web.converge()
+    assert (web.zones, len(web.sent("create"))) == (Counter("123"), 1)
+    assert all(len(done.zones) == 3 for done in web.passes)
+
+
+def test_scale_in_moves_only_needed_vms() -> None:
+    """A scale-in from 3/3/0 to five VMs creates one in the empty zone, although the surge and that zone have room for two."""
+    web = Web(replicas=3, spare="Zone", placement=TWO_ZONES, update=quick(maxSurge=3))
+    web.edit(placement=THREE_ZONES)
+    web.converge()
+    assert (sorted(web.zones.values()), len(web.sent("create"))) == ([1, 2, 2], 1)
+
+
 def test_new_template_reaches_a_suspect_zone() -> None:
     """If the unhealthy VMs of one zone are cured by a new image, one VM tries it and the others follow."""
     web = Web(replicas=9, update=quick(), repair={"graceMinutes": 2})
