@@ -53,7 +53,7 @@ from controller.core.protection import admission, managed_locks, takeover
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, sources, versions
-from controller.core.scaling import claims, idle_workers, kept_quota, scaling
+from controller.core.scaling import claims, idle_workers, kept_quota, restarting, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
 from controller.core.status.lasting_waits import find_lasting_wait
@@ -76,6 +76,7 @@ SCALE_IN_RULES = (
     deallocation.scale_in_rule,
     idle_workers.scale_in_rule,
     quarantine_rules.scale_in_rule,
+    restarting.scale_in_rule,
 )
 """How features keep VMs in a scale-in. The plan reports the first that objects."""
 

@@ -9,6 +9,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.model import tags
+from controller.spec.values import Action
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
@@ -196,6 +197,18 @@ def test_scale_in_moves_only_needed_vms() -> None:
     web.edit(placement=THREE_ZONES)
     web.converge()
     assert (sorted(web.zones.values()), len(web.sent("create"))) == ([1, 2, 2], 1)
+
+
+def test_scale_in_waits_for_a_restart() -> None:
+    """The only VM of a zone is not deleted for being in the middle of a restart."""
+    web = Web(replicas=4)
+    web.missing = 1
+    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    web.ask(alone, action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.edit(replicas=3)
+    web.converge(15)
+    assert web.zones == Counter("123")
 
 
 def test_new_template_reaches_a_suspect_zone() -> None:

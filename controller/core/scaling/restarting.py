@@ -1,0 +1,55 @@
+"""A scale-in waits for a VM that Evenkeel is restarting.
+
+For those minutes the floor keeps all others, so this VM would be deleted whatever its zone.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import Prevented
+from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.rollout.failures import progress_deadline
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+
+@dataclass(frozen=True, slots=True)
+class NotRestarting:
+    """Keeps the VMs that will serve again in a moment, unless the spec leaves no choice."""
+
+    context: PlanningContext
+
+    def blocker(self, member: Member) -> DeletionBlocker | None:
+        """Why a VM is kept; None if it may be deleted."""
+        context, name = self.context, member.name
+        record = context.disruption_records.get(name)
+        if record is None or record.acted_at is None:
+            return None
+        # A drained VM is the cheapest to delete, and one that is changed in place goes on serving.
+        if record.has_no_traffic or record.action is Action.UPDATE:
+            return None
+        until = record.acted_at + progress_deadline(context.fleet)
+        is_restarting = context.now < until and record.is_in_progress(member.instance, context.now)
+        is_named = name.lower() in map(str.lower, context.fleet.scale_in.remove)
+        may_stay = context.pools[name].count > 0 and not is_named
+        if not (is_restarting and may_stay) or context.health[name] is Answer.NO:
+            return None
+        words = f"the scale-in chooses when its {record.action} has ended"
+        return DeletionBlocker(Prevented.IN_PROGRESS, words, until)
+
+    def without(self, member: Member) -> NotRestarting:
+        """Return the same rule: it does not depend on other deletions."""
+        del member
+        return self
+
+
+def scale_in_rule(context: PlanningContext) -> NotRestarting | None:
+    """Return the rule, if any VM is marked. Slots name the VMs that go."""
+    is_needed = context.disruption_records and context.fleet.identity is None
+    return NotRestarting(context) if is_needed else None
