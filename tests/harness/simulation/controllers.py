@@ -7,6 +7,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -186,6 +187,7 @@ class Controllers:
         clock = TrustedClock(machine.clock)
         state = stack.enter_context(locked_directory(machine.path, holder, host))
         provider = FaultyProvider(world, process, clock)
+        inbox = world.notices.inbox_of(process, clock)
         service = Service(
             Composition(
                 provider,
@@ -193,7 +195,7 @@ class Controllers:
                 clock_problem=lambda: clock.problem,
                 clock_epoch=lambda: clock.epoch,
                 monotonic_clock=machine.clock,
-                services=world.services(machine.name, provider, clock),
+                services=replace(world.services(machine.name, provider, clock), notices=inbox.of),
             ),
             lambda report_problem: self._fleet_lease(process, holder, report_problem),
             state,

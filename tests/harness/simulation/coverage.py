@@ -44,7 +44,7 @@ _GUARDS = (
 _REASONS = (
     *(Reason.SCALE_IN, Reason.TOMBSTONE, Reason.FAILED_CREATE, Reason.EVICTED, Reason.ASKED),
     *(Reason.DRIFTED, Reason.EXPIRED, Reason.FAILED, Reason.MISPLACED, Reason.UNHEALTHY),
-    *(Reason.WARM_POOL, Reason.POOL_REMOVED),
+    *(Reason.WARM_POOL, Reason.POOL_REMOVED, Reason.EVICTION_NOTICE),
 )
 _ROLLOUTS = ("Rolling", "Done", "RolledBack", "Paused Asked", "Paused Failed")
 _ENDINGS = (
@@ -80,6 +80,7 @@ EXPECTED = frozenset(
         *(f"hook {one} Done" for one in ("Drain", "Cancel", "Gate")),
         *("PerformMaintenance as Maintenance", "Start as Stopped", "Update as Drifted"),
         *("traffic restored", "calm checked", "promises checked", "single pass"),
+        "applied companion",
         "adopted VM disrupted",
         "approval awaited",
         "overshoot frozen",

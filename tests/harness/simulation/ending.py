@@ -13,6 +13,7 @@ from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
+from tests.harness.simulation.moments import with_latest_image
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
@@ -110,7 +111,7 @@ class Ending:
         state = (now.proven, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        return outcomes.situation(world, fleet, now)
+        return outcomes.situation(world, with_latest_image(fleet, world.events.latest_image), now)
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or is asleep."""
@@ -203,6 +204,7 @@ class Ending:
                 world.report(invariant, f"a day after the work has ended, {words}")
         reports = world.controllers.reports
         world.report_all("I22", convergence.no_orphans(world.checker))
+        world.report_all("I22", convergence.backups_match_vms(world.checker))
         world.report_all("I21", convergence.reports_converged(reports))
         world.report_all("I16", convergence.no_phantom_drift(world.checker, reports))
 

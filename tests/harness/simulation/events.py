@@ -13,6 +13,7 @@ from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import Override
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
+from controller.core.model.spot_notices import NoticeType
 from controller.core.plan import observe_context
 from controller.core.rollout import control, versions
 from controller.spec.values import Action
@@ -35,7 +36,7 @@ from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants.counts import AskedCount
 from tests.harness.simulation.moments import domain_of, first_name
 from tests.harness.simulation.options import Event
-from tests.harness.simulation.spec_text import HEADROOM, with_replicas
+from tests.harness.simulation.spec_text import HEADROOM, LATEST, with_replicas
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,13 +56,16 @@ _OPERATIONS = ("Restart", "Restart", "Redeploy", "InstallPatches")
 class Events:
     """Performs the events. ``bad`` has the outcome of each image version and user data that does not work.
 
-    ``overrides`` are all that people have set, by the names of fleet and pool.
+    ``overrides`` are all that people have set, by the names of fleet and pool. ``latest_image`` is the version that
+    was published last.
     """
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._rng = world.rng
-        self._edits = 1
+        # Published versions must be higher than those that images have from the start.
+        self._edits = 3000 if world.options.traits.follows_image else 1
+        self.latest_image = f"{self._edits}.0.0"
         self._before: dict[str, tuple[Version, ...]] = {}
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
@@ -92,6 +96,8 @@ class Events:
             Event.MAINTENANCE: self._offer_maintenance,
             Event.OLD_AGE: self._grow_old,
             Event.NO_SPOT: self._evict_without_capacity,
+            Event.PREEMPT_NOTICE: partial(world.notices.announce, NoticeType.PREEMPT),
+            Event.EARLY_NOTICE: partial(world.notices.announce, NoticeType.EARLY),
             Event.FULL_QUOTA: self._use_up_quota,
             Event.STOP: self._stop,
             Event.DEALLOCATE: partial(self._switch_off, PowerOperation.DEALLOCATE),
@@ -126,7 +132,8 @@ class Events:
 
     def outcomes_of(self, version: Version) -> set[TemplateOutcome]:
         """Return how the VMs of a version fail; nothing if they work."""
-        return {self.bad[part] for part in (version.image, version.user_data) if part in self.bad}
+        image = self.latest_image if version.image == LATEST else version.image
+        return {self.bad[part] for part in (image, version.user_data) if part in self.bad}
 
     def _commit(self, ref: ScaleSetRef, **changes: Any) -> bool:
         """Commit an edit. With waves, it is one of a default that all fleets share."""
@@ -155,6 +162,11 @@ class Events:
             self.bad[image] = outcome
             after = self._rng.choice([120.0, 200.0, 400.0])
             self._world.region.add(BadTemplate(image=image, outcome=outcome, after=after))
+        desired = self._world.desired[ref.name]
+        if desired.traits.follows_image and desired.versions[0].image == LATEST:
+            self.latest_image = image
+            self._world.region.publish_image(image)
+            return True
         return self._commit(ref, versions=self._edited(ref, image=image))
 
     def _edit_data(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> bool:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
+from controller.core.rollout.versions import image_of
 from providers.simulated.world.lifecycle import WITHOUT_HOST, Phase
 from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
@@ -164,6 +165,17 @@ def version_in(pool: Pool) -> Version:
     image = document["storageProfile"]["imageReference"]["version"]  # type: ignore[index]  # nested JSON
     is_scarce = pool.sizes[0].name == SCARCE_SIZE
     return Version(str(image), _decoded(document.get("userData")), is_scarce)
+
+
+def with_latest_image(fleet: Fleet, version: str) -> Fleet:
+    """Return the spec with a version in place of ``latest``, if it follows its images."""
+
+    def pinned(pool: Pool) -> Pool:
+        storage = {"imageReference": image_of(pool.template, version)}
+        document = {**pool.template.document, "storageProfile": storage}
+        return replace(pool, template=replace(pool.template, document=document))
+
+    return replace(fleet, pools=tuple(map(pinned, fleet.pools))) if fleet.update.image else fleet
 
 
 def _decoded(user_data: object) -> str:

@@ -198,6 +198,8 @@ class Event(StrEnum):
     MAINTENANCE = "maintenance offered"
     OLD_AGE = "VMs grow old"
     NO_SPOT = "no Spot capacity"
+    PREEMPT_NOTICE = "eviction announced"
+    EARLY_NOTICE = "eviction expected"
     FULL_QUOTA = "quota used up"
     LOAD = "load changes"
     # Conditions that outlast the faults.

@@ -23,6 +23,8 @@ SUBNET = f"{GROUP}/providers/Microsoft.Network/virtualNetworks/sim/subnets/sim"
 BACKEND_POOL = (
     f"{GROUP}/providers/Microsoft.Network/loadBalancers/front/backendAddressPools/members"
 )
+VAULT = f"{GROUP}/providers/Microsoft.RecoveryServices/vaults/sim"
+LATEST = "latest"
 HOLD_MINUTES = 10
 MANAGED_LOCK = "evenkeel-protection-"
 """The start of the name of a lock that ``manageLocks`` creates."""
@@ -187,6 +189,7 @@ class DesiredFleet:
             deletion="Batch" if self.deletion is DeletionMode.BATCH else "Single",
             deletionPolicy="Delete",
             deletionHoldMinutes=HOLD_MINUTES,
+            backup=traits.backup and {"vault": VAULT, "policy": "daily"},
             migrateFrom=traits.migration and self.old_set,
             **({"pools": pools} if traits.pools else pools[0]),
             **self._blocks(),
@@ -214,7 +217,8 @@ class DesiredFleet:
             "scaleIn": scale_in
             | _given(how=traits.keeps_disks and "Deallocate", remove=list(self.remove)),
             "spare": traits.spare_zone and "Zone",
-            "update": update,
+            "update": update
+            | _given(image=traits.follows_image and {"follow": True, "minAgeDays": 0}),
             "drain": drain,
             "repair": repair,
             "rebalance": traits.rebalance,

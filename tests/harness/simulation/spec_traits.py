@@ -31,6 +31,8 @@ class Traits:
         off_hours: The same for a schedule that limits the count, and its ``running``.
         overrides: People set the count with ``evenkeel scale``.
         managed_locks: People protect VMs in the spec, which has ``manageLocks``.
+        notices: Spot VMs tell the daemons of their eviction.
+        follows_image: Templates ask for the latest version of their image, until an edit names one.
     """
 
     quorum: str = ""
@@ -66,6 +68,9 @@ class Traits:
     overrides: bool = False
     managed_locks: bool = False
     replaces_adopted: bool = False
+    notices: bool = False
+    follows_image: bool = False
+    backup: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -207,6 +212,9 @@ _DRAWN_APART = {
     "overrides": Feature(0.09, _on),
     "managed_locks": Feature(0.08, _on),
     "replaces_adopted": Feature(0.06, _on, ("update",)),
+    "notices": Feature(0.08, _on, ("spot",)),
+    "follows_image": Feature(0.06, _on, ("update",)),
+    "backup": Feature(0.06, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

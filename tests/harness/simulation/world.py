@@ -50,6 +50,7 @@ from tests.harness.simulation.lasting import LastingConditions
 from tests.harness.simulation.machine import scratch
 from tests.harness.simulation.moments import REGULAR_PRICE, SPOT_PRICE
 from tests.harness.simulation.neighbour import Neighbour
+from tests.harness.simulation.notices import Notices
 from tests.harness.simulation.old_set import create_old_set
 from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.other_actors import OtherActors
@@ -63,7 +64,14 @@ from tests.harness.simulation.process import (
 from tests.harness.simulation.request_rates import Rates
 from tests.harness.simulation.spec_history import History
 from tests.harness.simulation.spec_repository import SpecRepository
-from tests.harness.simulation.spec_text import GUID, SIZES, DesiredFleet, with_replicas
+from tests.harness.simulation.spec_text import (
+    GUID,
+    LATEST,
+    SIZES,
+    DesiredFleet,
+    Version,
+    with_replicas,
+)
 from tests.harness.simulation.trace import Record
 from tests.harness.simulation.workload import Workload
 
@@ -143,6 +151,7 @@ class World:
         self.people = People(self)
         self.lasting = LastingConditions(self)
         self.neighbour = Neighbour(self)
+        self.notices = Notices(self)
         self.events = Events(self)
         self.controllers = Controllers(self)
         self.ending = Ending(self)
@@ -433,8 +442,12 @@ class World:
     def commit_first_specs(self) -> None:
         """Commit a spec for each fleet, and create the scale sets from which they migrate."""
         options = self.options
+        if options.traits.follows_image:
+            self.region.publish_image(self.events.latest_image)
         for name in ["web", "workers"][: options.fleets]:
             empty = DesiredFleet(name, name, 0, options.deletion, traits=options.traits)
+            if options.traits.follows_image:
+                empty = replace(empty, versions=(Version(LATEST),) * len(empty.versions))
             replicas = options.replicas or self.rng.randrange(1, options.max_replicas + 1)
             sizes = (with_replicas(empty, count, self.rng) for count in itertools.count(replicas))
             self.desired[name] = next(filter(self.repository.accepts, sizes))
@@ -476,6 +489,7 @@ class World:
         region.run_due_events()
         left = replace(
             self._no_faults,
+            images=was.images,
             bad_templates=was.bad_templates,
             unhealthy=() if ends_illnesses else was.unhealthy,
             maintenance=was.maintenance,

@@ -8,7 +8,10 @@ from typing import TYPE_CHECKING
 from controller.core.model import manager
 from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
+from providers.companions import Protection
+from providers.simulated import backup
 from tests.harness.simulation.moments import pool_of
+from tests.harness.simulation.spec_text import VAULT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -98,6 +101,20 @@ def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
         fleets = service.store.view().fleets
         if any(state.has_lease and vm.startswith(f"{state.label}-") for state in fleets):
             yield f"{one.id} is not marked, although the process that deleted its VM still runs"
+
+
+def backups_match_vms(truth: GroundTruth) -> Iterator[str]:
+    """I22: with ``backup``, each VM that works is backed up, unless it is adopted or warm, and no deleted one is."""
+    world = truth.world
+    items = backup.items(world.region.world, VAULT)
+    active = {item.vm.rpartition("/")[2] for item in items if item.protection is Protection.ACTIVE}
+    for ref in world.refs if world.options.traits.backup else ():
+        now = world.checker.moment(ref)
+        if lacking := (now.proven & now.members.keys()) - truth.adopted - active:
+            yield f"{sorted(lacking)} are not backed up"
+    existing = {vm.name for vm in world.region.world.vms}
+    if gone := sorted(filter(truth.is_of_this_set, active - existing)):
+        yield f"{gone} are deleted, and their backups are not stopped"
 
 
 def no_orphans(truth: GroundTruth) -> Iterator[str]:

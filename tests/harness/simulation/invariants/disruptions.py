@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
+from controller.core.model.spot_notices import NoticeType
 from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
 from controller.spec.values import Action
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
 
 SCHEDULED = frozenset({"Drifted", "Expired", "Operation", "Maintenance", "Misplaced", "SpotReturn"})
 """Reasons that wait for a window."""
-REPLACED = SCHEDULED | {"Asked", "Unhealthy", "Failed"}
+REPLACED = SCHEDULED | {"Asked", "Unhealthy", "Failed", "EvictionNotice"}
 """Reasons that need a disruption record."""
 _DAY = 86_400.0
 _OFF = frozenset({Phase.STOPPING, Phase.STOPPED, Phase.DEALLOCATING, Phase.DEALLOCATED})
@@ -82,6 +83,11 @@ class Disruption:
             for one in self.moments[:-1]
             if name in one.disruption_records
         ]
+
+    def is_preempted(self, truth: DisruptionChecker) -> bool:
+        """Whether the VM is disrupted because Azure has announced its eviction."""
+        is_announced = (self.vm.name, NoticeType.PREEMPT) in truth.world.notices.sent
+        return is_announced and self.reason == "EvictionNotice"
 
     def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
         """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
@@ -137,6 +143,10 @@ def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
 
 def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
+    if one.action is Action.DRAIN and one.is_preempted(truth):
+        return min(1, limits.wanted)
+    if one.reason == "EvictionNotice":
+        limits = replace(limits, missing=0)
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     if one.reason in REPLACED:
         excused -= {name for name in excused if all(_is_substitute(at, name) for at in one.moments)}
@@ -278,7 +288,8 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
                 )
                 or any(found.state is State.ROLLED_BACK or found.oldest for found in rollouts)
             )
-    return True
+    has_notice = any(name == vm.name for name, _ in truth.world.notices.sent)
+    return has_notice or one.reason != "EvictionNotice"
 
 
 def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceRecord]:

@@ -9,6 +9,7 @@ from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.spec.values import Action
 from providers.base import InstanceRequest
+from providers.companions import StopProtection
 from providers.migration import OldVmAction, OldVmChange
 from providers.simulated.world import attachments
 from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
@@ -20,6 +21,7 @@ from tests.harness.simulation.moments import (
     slot_number,
     version_in,
     version_of,
+    with_latest_image,
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
@@ -42,7 +44,8 @@ def jobs_are_not_ended(truth: DisruptionChecker, one: Disruption) -> Iterator[st
     """I40: with ``idleFirst``, a healthy VM is not deleted, deallocated or restarted while it has a job."""
     is_ended = one.action not in {Action.DRAIN, Action.UPDATE, Action.START}
     is_protected = one.fleet.scale_in.idle_metric and one.reason not in _MAY_END_JOBS
-    if is_ended and is_protected and one.was_healthy and one.vm.name in truth.world.workload.busy:
+    has_job = one.was_healthy and one.vm.name in truth.world.workload.busy
+    if is_ended and is_protected and has_job and not one.is_preempted(truth):
         yield f"{one}: it has a job"
 
 
@@ -97,6 +100,15 @@ def slots_keep_their_data(
             yield f"{request.name} gets {parts}; its slot has {truth.slot_parts[slot]}"
 
 
+def backups_outlast_their_vm(
+    _truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I22: the backups of a VM that exists are stopped only when its fleet is deleted."""
+    is_stopped = isinstance(change.request, StopProtection) and not fleet.absent
+    if is_stopped and change.names[0] in moments[-1].vms:
+        yield f"{change.names[0]} exists, and its backups are stopped"
+
+
 def old_vms_stay_until_replaced(
     truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
 ) -> Iterator[str]:
@@ -149,6 +161,7 @@ def waves_keep_their_order(
     earlier = world.spec_of(world.refs[0])
     if earlier is None or not earlier.update.is_given or earlier.absent or truth.wiped:
         return
+    earlier = with_latest_image(earlier, world.events.latest_image)
     is_waiting = any(
         version_in(pool).image == image and pool.replicas
         for pool in with_most_vms(earlier, [truth.moment(earlier.ref)]).pools
@@ -219,6 +232,7 @@ def _in_place(moment: Moment) -> int:
 
 CHECKS = (
     ("I41", slots_keep_their_data),
+    ("I22", backups_outlast_their_vm),
     ("I27", old_vms_stay_until_replaced),
     ("I42", cost_limit_is_kept),
     ("I43", waves_keep_their_order),
