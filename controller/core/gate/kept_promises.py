@@ -53,7 +53,7 @@ class KeptPromises:
 
     def blocker(self, member: Member) -> Blocked | None:
         """Why a VM is kept for a promise; None if it may be deleted."""
-        survival = self.promises.survival(self.context.pools[member.name].name)
+        survival = self.promises.survival(_pool_name(self.context, member))
         if survival is None or self._is_spare(member, survival):
             return None
         return Blocked(Prevented.PROMISE, self.words(survival))
@@ -85,7 +85,7 @@ class KeptPromises:
 
     def without(self, member: Member) -> KeptPromises:
         """Return the rule after the deletion of a VM."""
-        pool = self.context.pools[member.name].name
+        pool = _pool_name(self.context, member)
         domain = self.places[member.name][1] if member.name in self.places else None
         works = self.context.health[member.name] is Answer.YES
         return replace(
@@ -121,7 +121,7 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
     working = [member.name for member in active if context.health[member.name] is Answer.YES]
     newest = max(working, default="")
     places = {
-        member.name: (context.pools[member.name].name, context.topology.domain_of(member))
+        member.name: (_pool_name(context, member), context.topology.domain_of(member))
         for member in active
         if member.name.lower() not in named
         if not is_broken(context, member) or (member.name > newest and _is_young(context, member))
@@ -132,8 +132,14 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         places,
         present=Counter(places.values()),
         working=Counter(places[name] for name in working if name in places),
-        left=Counter(name for vm in active for name in (context.pools[vm.name].name, None)),
+        left=Counter(name for vm in active for name in (_pool_name(context, vm), None)),
     )
+
+
+def _pool_name(context: PlanningContext, member: Member) -> str:
+    """A voter may be in a pool that the spec no longer has."""
+    pool = context.pools.get(member.name)
+    return pool.name if pool else member.pool or ""
 
 
 def _is_young(context: PlanningContext, member: Member) -> bool:

@@ -108,7 +108,9 @@ class Ledger:
             if self.voting_group and is_voter
             else self.voting_group,
             keepers=tuple(keeper.without(member) for keeper in self.keepers),
-            promises=self.promises.without(member) if self.promises and pool else self.promises,
+            promises=self.promises.without(member)
+            if self.promises and (pool or member.name in self.promises.places)
+            else self.promises,
             out_of_service=self.out_of_service + (member,) * self._is_a_change(proposal),
         )
 
@@ -137,6 +139,14 @@ def open_ledger(context: PlanningContext, members: Sequence[Member] = ()) -> Led
         Counter(context.pools[member.name].name for member in members),
         voting_group(context, voters) if context.fleet.quorum else None,
     )
+
+
+def ledger_for_removed_pools(context: PlanningContext) -> Ledger:
+    """Return the ledger for deleting the VMs of removed pools. Of the promises, only the quorum counts them."""
+    by_phase = context.by_phase
+    voters = (*by_phase.active, *by_phase.outside)
+    promises = for_scale_in_of(context, voters) if context.fleet.quorum else None
+    return replace(open_ledger(context, by_phase.active), promises=promises)
 
 
 def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> Ledger:

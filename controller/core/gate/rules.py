@@ -287,7 +287,7 @@ RULES = (
     Rule(_kept_by_feature, Kind.SCALE_IN),
     Rule(_one_voter, _SHRINKING),
     Rule(_majority, _SHRINKING | WORK),
-    Rule(_promises, Kind.SCALE_IN),
+    Rule(_promises, _SHRINKING),
     # What it must get in return.
     Rule(_adopted_first, _SHRINKING),
     Rule(_has_successor, Kind.DISRUPTION),

@@ -102,7 +102,8 @@ def is_move(fleet: Fleet, vms: Sequence[Member], plan: Plan, pool: Pool) -> bool
     group = None if fleet.quorum else pool
     needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
     sharing = fleet.pools if fleet.quorum else [pool]
-    if not needed or all(len(_of_pool(vms, other)) <= other.count for other in sharing):
+    wanted = sum(min(len(_of_pool(vms, other)), other.count) for other in sharing)
+    if not needed or len(_of_pool(vms, group)) <= wanted:
         return False
     # The VMs of other pools in a domain may be those that leave.
     kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name.lower() not in named)

@@ -12,7 +12,7 @@ from controller.core.disruption.disruption_records import key_of
 from controller.core.disruption.order import state_rank
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.gate.gate import Gate
-from controller.core.gate.ledger import open_ledger
+from controller.core.gate.ledger import ledger_for_removed_pools
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
@@ -67,7 +67,7 @@ def remove_members(
     outside = context.by_phase.outside
     if not outside:
         return []
-    gate = Gate(draft, open_ledger(context, context.by_phase.active))
+    gate = Gate(draft, ledger_for_removed_pools(context))
     approval = needed_approval(context)
     may_be_early = approval is not None and approval.given and not context.fleet.quorum
     first = {member.name for member in early()} if may_be_early else set()

@@ -12,9 +12,9 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import pending_deletions
-from controller.core.gate import kept_promises
+from controller.core.gate import kept_promises, rules
 from controller.core.gate.gate import Gate, ScaleInTrial
-from controller.core.gate.ledger import ledger_for_scale_in
+from controller.core.gate.ledger import ledger_for_removed_pools, ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -323,6 +323,8 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
         is_kept = any(found.reason is Prevented.PROMISE for found in change.blocked)
         if is_kept and change.chosen and not change.deleted:
             _move_first(current, change.pool)
+    if _keeps_removed_voters(current.context):
+        _move_first(current, current.changes[0].pool)
     pools = current.context.fleet.pools
     return sorted(current.changes, key=lambda change: pools.index(change.pool))
 
@@ -338,6 +340,18 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
     if not beside:
         return change
     return replace(change, blocked=(*change.blocked, block_unclaimed(beside, 0)))
+
+
+def _keeps_removed_voters(context: PlanningContext) -> bool:
+    """Whether no VM of a removed pool may go, and the quorum's promise is a reason."""
+    if not (context.fleet.quorum and context.by_phase.outside):
+        return False
+    ledger = ledger_for_removed_pools(context)
+    refusals = [
+        rules.refusal(ledger, Proposal(member, Kind.POOL_REMOVAL, Reason.POOL_REMOVED))
+        for member in context.by_phase.outside
+    ]
+    return all(refusals) and any(found and found.reason is Prevented.PROMISE for found in refusals)
 
 
 def _move_first(current: _Round, shrinking: Pool) -> None:

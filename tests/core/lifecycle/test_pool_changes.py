@@ -157,7 +157,7 @@ def test_removed_pool_of_voters_keeps_the_quorum(
     fleet = a_fleet(pools=(FRONT,), quorum=Quorum())
     needed = planned(fleet, lost_pool()).approval
     assert needed is not None
-    front = [replace(a_member(n), pool="front") for n in (1, 2, 3)]
+    front = [replace(a_member(n, str(n)), pool="front") for n in (1, 2, 3)]
     changing = [replace(a_member(4, **last), pool="front")] if last else []
     old = lost_pool(front=0)
     made = planned(replace(fleet, approval=needed.token), [*front, *changing, *old])

@@ -191,6 +191,21 @@ def test_voter_moves_in_another_pool(order: str) -> None:
     assert all(len(done.zones) == 3 for done in web.passes)
 
 
+def test_removed_pool_keeps_the_quorum() -> None:
+    """If the voters of a new pool have found one zone full, the removed pool keeps its voter there until one has moved."""
+    web = Web(quorum={}, **pools(blue=3, green=0))
+    web.fill("2", room=1, minutes=40)
+    web.edit(**pools(blue=3, green=3))
+    web.converge()
+    web.edit(**pools(green=3))
+    web.one_pass()
+    web.approve()
+    web.until(lambda: web.stalled == "Promise", 30)
+    web.converge()
+    assert (web.zones, web.serving_by_pool()["green"]) == (Counter("123"), 3)
+    assert all(len(done.zones) == 3 for done in web.passes)
+
+
 def test_scale_in_moves_only_needed_vms() -> None:
     """A scale-in from 3/3/0 to five VMs creates one in the empty zone, although the surge and that zone have room for two."""
     web = Web(replicas=3, spare="Zone", placement=TWO_ZONES, update=quick(maxSurge=3))
