@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from itertools import combinations
+from math import inf
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import parse_records
@@ -97,7 +99,7 @@ class DisruptionChecker(InvariantChecker):
         began_to_work: When each VM that has worked at some time was created.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
-        most_billed: The most VMs that each fleet has had or begun to create. A lost one is replaced also above a cost limit.
+        most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
     """
 
     replacements = REPLACED | _BESIDE_POOL
@@ -117,7 +119,7 @@ class DisruptionChecker(InvariantChecker):
         self.deletions_requested: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
-        self.most_billed: dict[str, int] = {}
+        self.most_billed: dict[str, float] = {}
         self.had_quota = False
         self._broke: set[str] = set()
         self._operated: dict[str, float] = {}
@@ -286,8 +288,7 @@ class DisruptionChecker(InvariantChecker):
         if this is None or this.is_over:
             this = self._passes[process, ref.name] = _Pass()
         this.moments.append(moment)
-        billed = max(len(moment.vms), moment.granted)
-        self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), billed)
+        self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
         self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
@@ -391,6 +392,8 @@ class DisruptionChecker(InvariantChecker):
     def _records_written(self, process: Process, fleet: Fleet, written: Mapping[str, str]) -> None:
         """A drain begins with the write that records its start."""
         world, before = self.world, self.tags_of(fleet.ref)
+        if written.get(tags.SERIALS) != before.get(tags.SERIALS):
+            self._creations_begun(fleet, written)
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
@@ -406,6 +409,13 @@ class DisruptionChecker(InvariantChecker):
             elif one:
                 # The VM lacked its tags when its drain was recorded.
                 self.drains_begun.setdefault(name, one.moments[0].at)
+
+    def _creations_begun(self, fleet: Fleet, written: Mapping[str, str]) -> None:
+        """A pass reserves names. What fits its limit may be created later, although the request is lost and the limit falls."""
+        name, limit = fleet.ref.name, fleet.limits.max_hourly_cost
+        wanted = with_most_vms(fleet, [replace(self.moment(fleet.ref), set_tags=written)]).replicas
+        allowed = min(wanted, inf if limit is None else float(limit))
+        self.most_billed[name] = max(self.most_billed.get(name, 0), allowed)
 
     def _begun(self, one: Disruption) -> float:
         """Another process may have begun the same drain since this one has observed the fleet."""
@@ -461,15 +471,30 @@ class DisruptionChecker(InvariantChecker):
 
 def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     """Return by how many VMs a pool may exceed its count while a scale-in moves VMs: docs/concepts/placement.md, "Promises"."""
-    count = fleet.replicas if fleet.quorum else pool.replicas
+    group = fleet.pools if fleet.quorum else [pool]
+    count = sum(part.replicas for part in group)
     most_in_zone = (count - 1) // 2 if fleet.quorum else pool.spare
-    own = {name for name, vm in at.members.items() if pool_of(fleet, vm) is pool}
-    surplus = len(own) - pool.replicas
-    if surplus <= 0 or not most_in_zone:
+    vms = {
+        part.name: [vm for vm in at.members.values() if pool_of(fleet, vm) is part]
+        for part in group
+    }
+    present = len(at.members) if fleet.quorum else len(vms[pool.name])
+    wanted = sum(min(len(vms[part.name]), part.replicas) for part in group)
+    if present == wanted or not most_in_zone:
         return 0
-    zones = Counter(domain_of(at.vms[name]) for name in at.proven if fleet.quorum or name in own)
-    may_stay = (min(zones[zone], most_in_zone) for zone in set(zones) - fleet.placement.excluded)
-    return surplus + max(0, min(count - sum(may_stay), max(1, limits_of(fleet, pool).surge)))
+    zones = set(map(domain_of, at.members.values())) - fleet.placement.excluded
+
+    def may_stay(full: Collection[str]) -> int:
+        """No more VMs can stay than fill these zones, and than the pools have and want in the others."""
+        others = {name for name in at.proven if domain_of(at.vms[name]) in zones.difference(full)}
+        kept = (
+            min(part.replicas, sum(vm.name in others for vm in vms[part.name])) for part in group
+        )
+        return most_in_zone * len(full) + sum(kept)
+
+    choices = (full for size in range(len(zones) + 1) for full in combinations(zones, size))
+    moves = min(count - min(map(may_stay, choices)), max(1, limits_of(fleet, pool).surge))
+    return max(0, len(vms[pool.name]) - pool.replicas) + moves
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

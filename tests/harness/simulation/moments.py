@@ -74,11 +74,6 @@ class Moment:
         return {name: self.vms[name] for name in new}
 
     @property
-    def granted(self) -> int:
-        """How many VMs earlier passes have recorded as allowed by a cost limit, which they do before they request them."""
-        return sum(map(int, re.findall(r"=(\d+)", tag_values.joined(self.set_tags, tags.COST))))
-
-    @property
     def held(self) -> frozenset[str]:
         """The members that have a hold. After the faults, only Evenkeel sets one: if all VMs are deallocated at once."""
         return frozenset(name for name, vm in self.members.items() if tags.HOLD in vm.tags)

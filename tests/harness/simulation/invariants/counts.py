@@ -50,13 +50,15 @@ def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bo
     return bool(period["from"] + later <= at / 60 < (period["until"] or inf) - earlier)
 
 
-def _recorded_lead(pool: Pool, moment: Moment) -> int:
-    """Return the minutes that the slowest start of a VM has taken, as the scale set records it."""
-    entry = parse_counts(joined(moment.set_tags, REPLICAS)).get(key_of_pool(pool.name))
-    return ceil(entry.state.startup.lead.total_seconds() / 60) if entry else 0
+def _lead(pool: Pool, moments: Sequence[Moment]) -> int:
+    """Return how many minutes early VMs may be started. Only the scale set records when a process saw each one serve."""
+    entries = (parse_counts(joined(moment.set_tags, REPLICAS)) for moment in moments)
+    own = filter(None, (found.get(key_of_pool(pool.name)) for found in entries))
+    leads = (ceil(entry.state.startup.lead.total_seconds() / 60) + 1 for entry in own)
+    return max([_LEAD_MINUTES, *leads])
 
 
-def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
+def _scheduled(world: World, pool: Pool, moment: Moment, lead: int) -> tuple[float, float]:
     """Return the lowest and the highest count that schedules leave at a time. Clocks may be wrong by a minute."""
     rules, traits, at = pool.autoscale, world.options.traits, moment.at
     if rules is None or not world.options.controllers:
@@ -64,19 +66,20 @@ def _scheduled(world: World, pool: Pool, moment: Moment) -> tuple[float, float]:
     raised = max((schedule.min_replicas for schedule in rules.schedules), default=0)
     low = raised * _applies(traits.schedule, at, later=0, earlier=1)
     running = min((schedule.min_replicas for schedule in rules.off_hours), default=inf)
-    lead = max(_LEAD_MINUTES, _recorded_lead(pool, moment) + 1)
     if not _applies(traits.off_hours, at, later=1, earlier=lead):
         return low, inf
     if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
         # It is too late to lower the count, but it must not rise.
         running = max(running, recorded_count(pool, moment) or 0)
-    raised *= _applies(traits.schedule, at, later=-_LEAD_MINUTES, earlier=-1)
+    raised *= _applies(traits.schedule, at, later=-lead, earlier=-1)
     return low, max(raised, running)
 
 
-def _bounds(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> tuple[float, float] | None:
+def _bounds(
+    world: World, fleet: Fleet, pool: Pool, moment: Moment, lead: int
+) -> tuple[float, float] | None:
     """Return the same with overrides; None if one may have ended: by the clock, by an edit, or with the tags."""
-    (low, high), at = _scheduled(world, pool, moment), moment.at
+    (low, high), at = _scheduled(world, pool, moment, lead), moment.at
     overrides = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
     asked = next((found for found in overrides[::-1] if found.since <= at), None)
     if asked is None or at > asked.until + 60:
@@ -114,7 +117,8 @@ def count_keeps_its_bounds(
     written = replace(moments[-1], set_tags=change.request.tags)
     for pool in fleet.pools:
         *earlier, count = (_count(pool, moment) for moment in (*moments, written))
-        bounds = [_bounds(truth.world, fleet, pool, moment) for moment in moments]
+        lead = _lead(pool, (*moments, written))
+        bounds = [_bounds(truth.world, fleet, pool, moment, lead) for moment in moments]
         if count is None or None in earlier or None in bounds:
             continue
         low = min(*earlier, *(low for low, _ in bounds))
@@ -130,7 +134,8 @@ def _count(pool: Pool, moment: Moment) -> int | None:
 
 def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator[str]:
     """I45: in the end, the count of a pool is what its spec, its load, its schedules and its override ask for."""
-    rules, count, bounds = pool.autoscale, _count(pool, now), _bounds(world, fleet, pool, now)
+    rules, count = pool.autoscale, _count(pool, now)
+    bounds = _bounds(world, fleet, pool, now, _lead(pool, [now]))
     if count is None or bounds is None:
         return
     least, most = pool.replicas, pool.replicas

@@ -21,6 +21,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.invariants.counts import wrong_count
 from tests.harness.simulation.moments import (
+    REGULAR_PRICE,
     domain_of,
     least_cost,
     pool_of,
@@ -485,7 +486,8 @@ def few_creations(it: Situation, since: float) -> Iterator[str]:
     worked = it.world.checker.began_to_work
     new = [name for name, at in worked.items() if at > since and name.startswith(it.fleet.ref.name)]
     rules = [pool.autoscale for pool in it.fleet.pools]
-    places = sum(found.max_replicas for found in rules if found) or it.fleet.replicas
+    counts = sum(max(pool.replicas, most) for pool, _, most in it.ranges)
+    places = sum(found.max_replicas for found in rules if found) or counts
     has_maintenance = Event.MAINTENANCE in it.world.events.happened
     most = places * (2 + len(it.fleet.operations) + has_maintenance) + 2
     if len(new) > most:
@@ -493,13 +495,17 @@ def few_creations(it: Situation, since: float) -> Iterator[str]:
 
 
 def costs_are_within_limit(it: Situation) -> Iterator[str]:
-    """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size."""
-    limits = [spec.limits.max_hourly_cost for spec in it.world.specs_of(it.fleet.ref)]
+    """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size.
+
+    A VM that people have added or started keeps its place above the limit, and so do its successors.
+    """
+    specs, prefix = it.world.specs_of(it.fleet.ref), f"{it.fleet.ref.name}-"
+    limits = [spec.limits.max_hourly_cost for spec in specs]
     highest = max(inf if limit is None else float(limit) for limit in limits)
-    checker = it.world.checker
-    own = [vm for name, vm in it.now.members.items() if name.lower() not in checker.by_people]
-    cost = least_cost(it.fleet, [it.now], own)
-    if cost > highest and it.fleet.quorum is None:
+    added = {name for name in it.world.checker.by_people if name.startswith(prefix)}
+    added.update(name for spec in specs for name in spec.adopt)
+    cost = least_cost(it.fleet, [it.now], it.now.members.values())
+    if cost > highest + REGULAR_PRICE * len(added) and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
 
