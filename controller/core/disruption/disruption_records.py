@@ -3,6 +3,7 @@
 Each entry has the serial number of a VM, or its name if it has none, and the letter of the reason. A capital letter is a
 request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
+``<3`` after an entry says that the start of its drain was postponed by three minutes. It stands apart, so that older versions skip it.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -66,9 +67,10 @@ _ACTIONS = {
 }
 _LETTERS = {value: letter for letter, value in (*_REASONS.items(), *_ACTIONS.items())}
 _ENTRY = re.compile(
-    r"(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
+    r"(?<!\S)(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
     r"(?:/(?P<action>[a-z])(?P<sent>\d{0,2}))?"
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
+    r"(?: <(?P<postponed>\d{1,6}))?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -85,6 +87,7 @@ class DisruptionRecord:
         action: What is done.
         sent: How many requests of a change in place were accepted. For a drain alone, 1 when its hooks have ended it.
         drained_at: When its drain began.
+        postponed: By how many minutes that is later than first recorded, because the hooks could not be called in time.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
         stays_drained: A person drained it before the action was requested, so it stays drained afterwards.
         restoring: Its drain is being undone.
@@ -103,6 +106,7 @@ class DisruptionRecord:
     restoring: bool = False
     acted_at: datetime | None = None
     unknown: str = ""
+    postponed: int = 0
 
     @property
     def text(self) -> str:
@@ -120,8 +124,14 @@ class DisruptionRecord:
             "~" * (self.is_provisional and self.drained_at is not None),
             "!" * self.stays_drained,
             f"+{tag_values.format_start(self.acted_at)}" if self.acted_at else "",
+            f" <{self.postponed}" if self.postponed and self.drained_at else "",
         )
         return "".join(parts)
+
+    @property
+    def first_drained_at(self) -> datetime | None:
+        """The start of the drain as first recorded. It identifies the drain, and hooks may have acted from then on."""
+        return self.drained_at and self.drained_at - timedelta(minutes=self.postponed)
 
     @property
     def has_no_traffic(self) -> bool:
@@ -143,8 +153,16 @@ class DisruptionRecord:
         """Return the record with which a drain begins, unless one has begun."""
         if self.drained_at is not None:
             return self
+        start = tag_values.next_minute(now)
+        return replace(self, drained_at=start, postponed=0, is_provisional=True, restoring=False)
+
+    def with_drain_of(self, before: DisruptionRecord) -> DisruptionRecord:
+        """Return the record that continues the drain of another one."""
         return replace(
-            self, drained_at=tag_values.next_minute(now), is_provisional=True, restoring=False
+            self,
+            drained_at=before.drained_at,
+            postponed=before.postponed,
+            is_provisional=before.is_provisional,
         )
 
     def undrained(self) -> DisruptionRecord:
@@ -156,10 +174,7 @@ class DisruptionRecord:
     def ended(self) -> DisruptionRecord | None:
         """Return what is left of a record whose reason has ended: nothing, unless traffic must be restored."""
         if self.stays_drained:
-            drain = DisruptionRecord(
-                self.key, Reason.ASKED, action=Action.DRAIN, drained_at=self.drained_at
-            )
-            return replace(drain, is_provisional=self.is_provisional)
+            return DisruptionRecord(self.key, Reason.ASKED, action=Action.DRAIN).with_drain_of(self)
         return (
             DisruptionRecord(self.key, Reason.DRAIN_ENDED, restoring=True)
             if self.has_no_traffic
@@ -203,7 +218,7 @@ def key_of(member: Member) -> str:
 def parse_records(value: str | None) -> tuple[DisruptionRecord, ...]:
     """Parse ``evenkeel-leaving``. Entries that no version can have written are left out."""
     found: dict[str, DisruptionRecord] = {}
-    for entry in filter(None, map(_ENTRY.fullmatch, (value or "").split())):
+    for entry in _ENTRY.finditer(value or ""):
         key = str(int(entry["serial"])) if entry["serial"] else entry["name"].lower()
         found.setdefault(key, _record(key, entry))
     return tuple(found.values())
@@ -220,6 +235,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         action=action,
         sent=int(entry["sent"] or 0),
         drained_at=tag_values.parse_time(entry["drained"]),
+        postponed=int(entry["postponed"] or 0),
         is_provisional=bool(entry["provisional"]),
         stays_drained=bool(entry["stays"]),
         restoring=bool(entry["restoring"]),
@@ -318,11 +334,9 @@ def request(
             Reason.ASKED,
             waits=before.waits or not continues or before.reason is Reason.SCALE_IN,
             action=action,
-            drained_at=before.drained_at,
-            is_provisional=before.is_provisional,
             stays_drained=(was_drained or before.stays_drained) and action is not Action.DRAIN,
             restoring=before.restoring,
-        )
+        ).with_drain_of(before)
     return tuple(found.values())
 
 

@@ -85,7 +85,7 @@ def draining(
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
     if record.is_provisional and record.drained_at and context.now > record.drained_at:
-        record = replace(record, drained_at=_late_start(context, member, record.drained_at))
+        record = _started_now(context, record)
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
         waits = Blocked(Prevented.DRAINING, "new connections are being stopped")
@@ -108,12 +108,13 @@ def draining(
     return replace(record, is_provisional=False) if is_known else record, state
 
 
-def _late_start(context: PlanningContext, member: Member, recorded: datetime) -> datetime:
-    """Return the start that the hooks were told, if a pass could not record it; otherwise now. The id of a call ends with it."""
-    calls = (answer.call for answer in context.memory.hook_answers)
-    own = (call for call in calls if (call.member, call.phase) == (member.name, HookPhase.DRAIN))
-    told = filter(None, (tag_values.parse_time(call.id.rpartition("-")[2]) for call in own))
-    return next((start for start in told if start >= recorded), tag_values.next_minute(context.now))
+def _started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
+    """Return the record of a drain whose time begins now. Its hooks may have been called before a crash, so it keeps its id."""
+    first, start = record.first_drained_at, tag_values.next_minute(context.now)
+    postponed = (
+        (start - first) // timedelta(minutes=1) if first and drain_hooks.of_spec(context) else 0
+    )
+    return replace(record, drained_at=start, postponed=postponed)
 
 
 def must_be_idle(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
@@ -146,7 +147,7 @@ def _after_traffic(
     is_late = context.now >= deadline and not (drain.waits or must_close)
     is_over = is_late or _was_down(context, one)
     if drain.hooks:
-        identity = f"{member.name}-{tag_values.format_start(started)}"
+        identity = f"{member.name}-{tag_values.format_start(record.first_drained_at or started)}"
         calls = tuple(
             _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
             for hook in drain.hooks

@@ -43,7 +43,7 @@ def hung_vms(context: PlanningContext) -> frozenset[str]:
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:
     """Whether a VM that does not serve was already so before its drain began."""
     record = context.disruption_records.get(member.name)
-    started = record.drained_at if record and record.drained_at else context.now
+    started = (record and record.first_drained_at) or context.now
     return context.health[member.name] is Answer.NO and context.since(member) <= started - _BEFORE
 
 

@@ -89,8 +89,9 @@ def tag_room(context: PlanningContext) -> int:
 
 def full_length(context: PlanningContext, member: Member, action: Action) -> int:
     """Return how many characters the record of a VM can get, with the space after it."""
-    is_drained = context.fleet.drain is not None or action is Action.DRAIN
-    return len(key_of(member)) + 3 + 7 * is_drained + 10 * (action is not Action.REPLACE)
+    drain = context.fleet.drain
+    for_drain = 10 if drain and drain.hooks else 7 * (drain is not None or action is Action.DRAIN)
+    return len(key_of(member)) + 3 + for_drain + 10 * (action is not Action.REPLACE)
 
 
 def used_length(context: PlanningContext) -> int:

@@ -123,12 +123,7 @@ class _Drainer:
         state = drain.BEGINNING
         if before and before.drained_at:
             by_person = before.action is Action.DRAIN or before.stays_drained
-            record = replace(
-                record,
-                drained_at=before.drained_at,
-                is_provisional=before.is_provisional,
-                stays_drained=by_person,
-            )
+            record = replace(record.with_drain_of(before), stays_drained=by_person)
             if before.reason is Reason.SCALE_IN:
                 record, state = drain.draining(context, one, record)
         outcomes.carry_out(one, state)

@@ -109,11 +109,8 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     if record is not None and (record.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
     # A drain hook may have made its probe fail.
-    was_well = (
-        record is not None
-        and record.drained_at is not None
-        and context.since(member) >= record.drained_at - _ROUNDING
-    )
+    started = record.first_drained_at if record else None
+    was_well = started is not None and context.since(member) >= started - _ROUNDING
     return (
         (context.health[member.name] is Answer.YES or was_well)
         and not first_boot_ends(context, pool, member)

@@ -278,6 +278,24 @@ def test_failed_writes_begin_no_other_drain() -> None:
     assert (web.names("delete"), len({called.call.id for called in web.hooks.called})) == ([], 1)
 
 
+def test_next_process_continues_the_drain() -> None:
+    """A process that could not record the first call of a hook is followed by one that uses the same id, and waits the whole timeout."""
+    web = RunningFleet({"consul": never_drained}, drain={**HOOK, "timeoutMinutes": 5})
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("drain"))
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=99),))
+    web.skip(2)
+    web.until(lambda: web.hooks.called)
+    web.scenario(failures=())
+    web.skip(10)
+    web.new_process()
+    earlier = len(web.hooks.called)
+    web.until(lambda: web.sent("delete"))
+    first, *_, last = web.hooks.called[earlier:]
+    assert len({called.call.id for called in web.hooks.called}) == 1
+    assert (last.at - first.at).total_seconds() >= 300
+
+
 def test_scale_in_takes_vm_without_traffic() -> None:
     """A scale-in chooses only the VM that a person has taken out of the load balancer."""
     web = RunningFleet(placement=ONE_ZONE, drain={"timeoutMinutes": 1})
