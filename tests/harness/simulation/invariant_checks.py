@@ -186,7 +186,9 @@ class InvariantChecker(GroundTruth):
         if change.verb == "create" and change.intent and change.intent.fleet:
             self.last_creation = self.world.now
             sent = self.creations_sent.setdefault(change.ref.id, [])
-            sent.append((self.world.now, self.allowed(process, change, change.intent.fleet)))
+            sent.append(
+                (self.world.now, change, self.allowed(process, change, change.intent.fleet))
+            )
 
     async def applying(
         self, process: Process, change: Change, action: Callable[[], Awaitable[T]]

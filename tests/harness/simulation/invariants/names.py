@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
+from controller.core.model import tags
 from controller.core.model.serials import LATE_REQUEST
 from tests.harness.crash import is_off
+from tests.harness.simulation.moments import first_name
 
 if TYPE_CHECKING:
     from tests.harness.simulation.change import Change
@@ -17,16 +20,21 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
 
     VMs that were requested for a deleted scale set and arrive in a new one of the same name do not count, nor do failed
     creations and evicted VMs, which can be replaced before they are deleted, nor VMs that people have added or started
-    again.
+    again, nor one whose name was requested for two pools (docs/concepts/leases.md, "Late requests").
     """
     recent = truth.world.now - LATE_REQUEST.total_seconds()
     sent = [one for one in truth.creations_sent.get(change.ref.id, []) if one[0] >= recent]
     truth.creations_sent[change.ref.id] = sent
     pool = truth.pools.get(change.names[0].lower(), "")
-    wanted = max((wanted.get(pool, 0) for _, wanted in sent), default=None)
+    wanted = max((wanted.get(pool, 0) for _, _, wanted in sent), default=None)
+    asked_for = {
+        (made.names[0], first_name(made.request.tags.get(tags.POOL, ""))) for _, made, _ in sent
+    }
+    pools_of = Counter(name for name, _ in asked_for)
     peers = truth.peers(change.ref, change.names[0])
     active = sum(
         not is_off(one)
+        and pools_of[one.name] <= 1
         and one.name.lower() not in truth.ignored_deletions
         and one.name.lower() not in truth.by_people
         and truth.is_of_this_set(one.name.lower())
