@@ -9,6 +9,7 @@ and tags no code is shared with the planner, so that one mistake cannot get past
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
@@ -35,7 +36,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.serials import OpenSerials, read_open_serials, serial_of
 from controller.core.model.steps import DeleteSet
-from controller.core.model.tags import HOLD, TOMBSTONE, parse_hold, parse_tombstone
+from controller.core.model.tags import HOLD, PLACE, TOMBSTONE, parse_hold, parse_tombstone
 from controller.core.rollout.versions import known_templates
 from controller.spec.values import DeletionPolicy, Process
 from providers.azure_errors import AllocationFailure, allocation_failure
@@ -61,6 +62,9 @@ def check(
     ``memory`` has the answers of hooks, and since when VMs are down. Without it, no hook has confirmed anything.
     """
     fleet = with_counts(as_it_exists(fleet, observed.scale_set), observed)
+    # Deletions that wait for an approval are only shown. They are judged when they are sent, and must not stop other steps before.
+    if held := plan.held:
+        plan = replace(plan, steps=tuple(step for step in plan.steps if step not in held))
     proposal = Proposal(fleet, observed, plan, now, memory or Memory())
     return tuple(violation for rule in RULES for violation in rule(proposal))
 
@@ -155,8 +159,9 @@ def _may_run(found: Instance) -> bool:
     return found.power_state is PowerState.UNKNOWN and not refused
 
 
-def _place(found: Instance) -> tuple[str | None, int | None]:
-    return found.zone, found.fault_domain if found.zone is None else None
+def _place(found: Instance) -> str | None:
+    fault_domain = found.tags.get(PLACE) if found.fault_domain is None else str(found.fault_domain)
+    return found.zone or fault_domain
 
 
 def _names(proposal: Proposal) -> Iterator[str]:

@@ -43,18 +43,18 @@ def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[st
         for victim in step.victims
     }
     staying = (vm for vm in observed.owned if vm.name not in victims)
-    taken = {name for vm in staying for name in _places(vm)}
+    taken = {name for vm in staying for name in places_of(vm)}
     named = {name.lower() for name in fleet.scale_in.remove}
     return [
         vm.name
         for vm in observed.owned
-        if vm.name in victims and not (_places(vm) & taken or vm.name.lower() in named)
+        if vm.name in victims and not (places_of(vm) & taken or vm.name.lower() in named)
         if vm.instance.zone not in fleet.placement.excluded
         if not _may_be_surplus(fleet, observed, vm)
     ]
 
 
-def _places(member: Member) -> set[str]:
+def places_of(member: Member) -> set[str]:
     """Return the names of a VM and of those in whose place it was created."""
     named = map(member.instance.tags.get, (REPLACES, SUBSTITUTE_FOR))
     return {member.name, *filter(None, named)}

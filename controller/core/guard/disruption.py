@@ -93,16 +93,13 @@ def _starts_held_vm(observed: Observed, step: Operate) -> bool:
 
 
 def _undrained(observed: Observed, plan: Plan, records: dict[str, str]) -> Iterator[str]:
-    held = {one.instance for step in plan.held for one in step.victims}
     names = {
         one.instance
         for step in plan.deletes
         if step.reason not in _WITHOUT_DRAIN
         for one in step.victims
     }
-    names = (names - held) | {
-        step.instance for step in plan.operations if step.action is not Action.UPDATE
-    }
+    names = names | {step.instance for step in plan.operations if step.action is not Action.UPDATE}
     for member in observed.owned:
         is_running = member.instance.power_state is PowerState.RUNNING
         if member.name in names and is_running and "@" not in records.get(member.name, ""):

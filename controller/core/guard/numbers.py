@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from typing import TYPE_CHECKING
 
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
 _NEED_APPROVAL = frozenset({Reason.SCALE_IN, Reason.TOMBSTONE})
 _OF_EDITS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
+_OUT_OF_SERVICE = re.compile(r"[@-]|/[^u]\+")
+"""A record with a drain, with one that is being undone, or with a request other than a change in place."""
 
 
 def check(proposal: Proposal) -> Iterator[str]:
@@ -35,14 +38,23 @@ def check(proposal: Proposal) -> Iterator[str]:
     fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
     yield from _deletion_limits(fleet, observed, plan, now)
     yield from _removed_pools(fleet, observed, plan)
-    # A VM that its load balancer does not reach is no loss, although it runs.
-    companions = proposal.memory.companions
-    no_loss = companions.unreached.intersection(plan.victims) if companions else frozenset()
+    no_loss = _without_traffic(members) & {*plan.victims, *disruption.restarted_names(plan)}
     yield from _availability(fleet, observed, plan, now, no_loss)
     for name in guard_cost.taken_for_the_limit(fleet, observed, plan):
         yield f"{name} would be deleted for a cost limit, although no other VM has its place"
     yield from _replacements(fleet, observed, plan, now, no_loss)
     yield from _numbers(fleet, observed, plan, now)
+
+
+def _without_traffic(proposal: Proposal) -> frozenset[str]:
+    """Return the VMs that serve nobody although they may run: unreached, drained or restarting. A scale-in's own drain does not count."""
+    observed, companions = proposal.observed, proposal.memory.companions
+    records = disruption.read_records(observed)
+    pools = observed.backend_pools.values()
+    names = {name for pool in pools for name, is_on in pool.enabled.items() if not is_on}
+    names.update(name for name, record in records.items() if _OUT_OF_SERVICE.search(record))
+    names.update(companions.unreached if companions else ())
+    return frozenset(name for name in names if not records.get(name, "").startswith("i"))
 
 
 def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
@@ -83,8 +95,12 @@ def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str
     approval = plan.approval
     if approval is not None and approval.removes_pool and approval.given:
         return
+    staying = {vm.name for vm in observed.owned}.difference(plan.victims)
+    # A surplus successor goes without any edit, also in the pass that renames its pool.
+    doubles = {vm.name for vm in observed.owned if guard_cost.places_of(vm) & staying}
     for step in plan.deletes:
-        names = sorted(removed & {one.instance for one in step.victims})
+        victims = {one.instance for one in step.victims}
+        names = sorted(removed & (victims - doubles if step.reason is Reason.SCALE_IN else victims))
         if names and step.reason in _OF_EDITS:
             yield f"{names[0]} would be deleted without approval, although an edit removed its pool"
 
@@ -142,9 +158,7 @@ def _replacements(
     running = {
         one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
     } - no_loss
-    records = disruption.read_records(observed)
-    drained = {name for name, record in records.items() if "@" in record}
-    if not (taken & running) - drained:
+    if not taken & running:
         return
     left = len(running - restarted - set(plan.victims))
     off = sum(_is_lacking(fleet, one, now) for one in members if one.name not in taken)

@@ -35,14 +35,16 @@ def check(proposal: Proposal) -> Iterator[str]:
         return
     vms, pools = observed.owned, {pool.name for pool in fleet.pools}
     is_calm = all(vm.is_normal and (vm.pool or "") in pools for vm in vms)
-    if not is_calm or VACATED in observed.scale_set.tags:
+    is_adopting = any(step.reason is Reason.ADOPT for step in plan.steps)
+    if not is_calm or is_adopting or VACATED in observed.scale_set.tags:
         return
     if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
         records = disruption.read_records(observed).items()
         marked = {name for name, text in records if text[0].islower() and text[1:2] != "/"}
         yield from _replacements(fleet, vms, plan, marked)
-        # A cost limit goes before the promises.
-        yield from () if observed.costs else _scale_in(fleet, vms, plan)
+        # A cost limit goes before the promises, and a VM that is being replaced keeps none.
+        if not (observed.costs or disruption.allowed_surplus(fleet, observed).total()):
+            yield from _scale_in(fleet, vms, plan)
 
 
 def _replacements(
@@ -83,8 +85,12 @@ def _is_worse(fleet: Fleet, pool: Pool, before: Sequence[Member], after: Sequenc
 
 def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
     """If enough VMs would survive the loss of a domain before a scale-in, enough do afterwards."""
-    deleted, names = _victims(plan, {Reason.SCALE_IN}), {vm.name for vm in vms}
-    if not deleted or any(vm.instance.tags.get(REPLACES) in names for vm in vms):
+    deleted = _victims(plan, {Reason.SCALE_IN})
+    # Of VMs that share a place, the scale-in takes the later one, wherever it is.
+    places = Counter(
+        name for vm in vms for name in (vm.name, vm.instance.tags.get(REPLACES)) if name
+    )
+    if not deleted or max(places.values(), default=0) > 1:
         return
     named = {name.lower() for name in fleet.scale_in.remove}
     for group in (None, *fleet.pools):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
@@ -75,7 +75,9 @@ def lost_jobs(proposal: Proposal) -> Iterator[str]:
         if not (series and value and value.idle_since and drained):
             yield f"{member.name} would be removed or restarted, but is not known to be closed and idle"
             continue
-        is_after_drain = (value.at - quiet).timestamp() >= int(drained[1], 36) * 60
+        stored = datetime.fromtimestamp(int(drained[1], 36) * 60, UTC)
+        closed_at = tag_values.exact(observed, f"{disruption.key_of(member)}@", stored) or stored
+        is_after_drain = value.at - quiet >= closed_at
         is_quiet = is_after_drain and value.at - value.idle_since >= quiet
         if not is_quiet or now - value.at > series.max_age:
             yield f"{member.name} would be removed or restarted, but has not been idle since its drain for long enough"
@@ -129,5 +131,5 @@ def _never_took_work(observed: Observed, member: Member) -> bool:
 
 
 def _removed(plan: Plan, reason: Reason) -> set[str]:
-    steps = (one for one in plan.deletes if one.reason is reason and one not in plan.held)
+    steps = (one for one in plan.deletes if one.reason is reason)
     return {one.instance for step in steps for one in step.victims}

@@ -74,8 +74,13 @@ def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
         if _is_unwanted(context, member):
             counted.append(member)
         elif switched_off and _may_hold(context, member):
-            # While others are still being stopped, it is too early to replace any.
-            (held if is_complete else counted).append(member)
+            if is_complete:
+                held.append(member)
+            elif _has_room(context, member, counted):
+                # While others are still being stopped, it is too early to replace any.
+                counted.append(member)
+            else:
+                replaced.append(member)
         elif refusal := _doubt(context, member) or gate.admit(proposal):
             is_off = is_surely_off(member.instance, context.now)
             (replaced if is_off else counted).append(member)
@@ -88,6 +93,15 @@ def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
     gate.delete(admitted)
     draft.active = sorted((*context.by_phase.active, *counted), key=lambda vm: vm.name)
     draft.decisions = replace(draft.decisions, undeleted_failures=(*replaced, *held))
+
+
+def _has_room(context: PlanningContext, member: Member, counted: Sequence[Member]) -> bool:
+    """Whether an evicted VM can keep its place without making another VM surplus."""
+    pool, by_phase = context.pools[member.name], context.by_phase
+    others = {
+        vm.name: vm for vm in (*by_phase.active, *filter(context.counts, by_phase.failed), *counted)
+    }
+    return len(context.members_of(pool, others.values())) < pool.count
 
 
 def start_held_vms(context: PlanningContext, draft: PlanDraft, counted: Sequence[Member]) -> bool:

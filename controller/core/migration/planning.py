@@ -126,7 +126,8 @@ def _left_behind(fleet: Fleet, record: Record | None) -> Iterator[str]:
 
 def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the new VMs that serve, and that no other work is about to take out of service."""
-    busy = {*draft.admitted, *context.disruption_records}
+    # An adoption may still fail.
+    busy = {*draft.admitted, *context.disruption_records, *(vm.name for vm in context.adopting)}
     return sum(
         context.serving[one.name] is Answer.YES and one.name not in busy
         for one in context.by_phase.active

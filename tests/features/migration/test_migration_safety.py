@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import pytest
 
 from controller.core import guard
+from controller.core.model.snapshots import read_member
 from controller.core.plan import plan
 from controller.engine.reconciler import apply_plan, run_pass
 from controller.formats.documents.observation import observation_document, read_observation
@@ -51,6 +52,19 @@ def test_no_migration_without_consent(tags: dict[str, str]) -> None:
     fleet.run(10)
     assert (fleet.vms, fleet.old_requests, fleet.stalled) == ({}, [], "NoConsent")
     assert f"--tags 'evenkeel-migrate-to=web-rg/web' --resource-id '{UNIFORM}'" in fleet.said
+
+
+def test_old_vm_waits_for_an_adoption() -> None:
+    """A VM that is to be adopted takes the place of an old one only when it has its tags."""
+    fleet, planned = before_deallocation()
+    own = planned.observed.owned[0]
+    stranger = read_member(fleet.fleet.ref, replace(own.instance, name="db1", tags={}))
+    seen, spec = (
+        replace(planned.observed, members=(stranger,)),
+        replace(fleet.fleet, adopt=("db1",)),
+    )
+    made = plan(spec, seen, planned.memory, seen.observed_at)
+    assert (made.migrations, guard.check(spec, seen, made, seen.observed_at)) == ((), ())
 
 
 def test_spec_cannot_give_the_consent() -> None:
