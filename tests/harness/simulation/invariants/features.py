@@ -21,6 +21,7 @@ from tests.harness.simulation.moments import (
     slot_number,
     version_in,
     version_of,
+    with_fewest_vms,
     with_latest_image,
     with_most_vms,
 )
@@ -219,7 +220,9 @@ def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool
     if pool is None or is_replaced:
         return False
     place = slot_number(members[name]) or sum(pool_of(fleet, vm) is pool for vm in members.values())
-    return place > _left_by_edit(pool)
+    # While an edit of autoscale waits for its approval, the earlier count stays in force.
+    in_force = with_fewest_vms(fleet, moments).pools[fleet.pools.index(pool)].replicas
+    return place > max(_left_by_edit(pool), in_force)
 
 
 def _in_place(moment: Moment) -> int:
