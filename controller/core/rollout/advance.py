@@ -113,25 +113,26 @@ def new_tag_value(context: PlanningContext) -> str | None:
 def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     """Return the value of ``evenkeel-rollout`` with these entries.
 
-    It keeps unfinished ones whose pool or ``update`` a merge may have lost.
+    It keeps those of pools that the spec no longer has while their VMs exist, and unfinished ones whose ``update`` a merge may have lost.
     """
+    fleet, stored = context.fleet, read_progress(context.observed)
     found = {one.key: one for one in entries}
-    fleet = context.fleet
-    pools = (
-        (one.pool or "" for one in context.by_phase.outside)
-        if fleet.update.rolling
-        else (one.name for one in fleet.pools)
-    )
-    keys = set(map(key_of_pool, pools)) - found.keys()
-    is_chosen = fleet.update.is_given and not fleet.update.rolling
-    kept = (
-        one
-        for key, one in read_progress(context.observed).items()
-        if key in keys
-        and not is_chosen
-        and (one.pause or one.state in {State.ROLLING, State.ROLLED_BACK})
-    )
-    return format_progress((*found.values(), *kept))
+    kept: set[str] = set()
+    if fleet.update.rolling and context.by_phase.outside:
+        kept = {key_of_pool(vm.pool or "") for vm in context.by_phase.outside}
+        # A new pool that wants no VM yet may be the renamed one. It takes that entry when its VMs join it.
+        empty = {key_of_pool(pool.name) for pool in fleet.pools if not pool.count} - stored.keys()
+        found = {
+            key: one
+            for key, one in found.items()
+            if key not in empty or one.state is not State.IDLE
+        }
+    elif not (fleet.update.rolling or fleet.update.is_given):
+        unfinished = {State.ROLLING, State.ROLLED_BACK}
+        kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
+        kept &= {key_of_pool(pool.name) for pool in fleet.pools}
+    others = (one for key, one in stored.items() if key in kept - found.keys())
+    return format_progress((*found.values(), *others))
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

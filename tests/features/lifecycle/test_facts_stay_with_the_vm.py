@@ -378,6 +378,15 @@ def test_renamed_and_edited(*, crashes: bool) -> None:
     assert web.images == {OLD: 1, NEW: 2}
 
 
+def test_renamed_and_edited_without_replicas() -> None:
+    """A pool that is renamed and edited while it wants no VM is rolled out when its VMs join it."""
+    web = RunningFleet(update=quick(0), **pools(blue=1))
+    web.edit(**pools(NEW, front=0))
+    web.run(2)
+    web.edit(**pools(NEW, front=1))
+    web.until(lambda: web.images == {NEW: 1}, 20)
+
+
 @pytest.mark.parametrize("free", [1, 2, 3])
 def test_rollout_with_few_free_tags(free: int) -> None:
     """A rollout that deletes VMs first ends although the scale set has no room for all records about their successors."""
