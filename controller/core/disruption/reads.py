@@ -18,6 +18,7 @@ from controller.core.rollout.member_tags import differing_tags
 from controller.core.rollout.progress import State, key_of_pool, read_progress
 from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
+from providers.clock_skew import TOLERATED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -86,12 +87,19 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:
-    """Whether to read the stored templates: once, and again while the scale set refers to one that this process lacks."""
+    """Whether to read the stored templates: once, and again while the scale set or a new VM refers to one that this process lacks."""
     if memory.versions is None or memory.versions_read_at is None:
         return True
     is_recent = abs(observed.observed_at - memory.versions_read_at) < STORE_RETRY_INTERVAL
+    # Another process may have created a VM since, from an edit that this one has never seen.
+    has_new_vm = any(
+        member.instance.created_at + TOLERATED > memory.versions_read_at
+        for member in versions.not_set_up(observed)
+        if member.instance.created_at
+        if versions.find_template(memory.versions, member.fingerprint) is None
+    )
     return not is_recent and (
-        bool(memory.store_error) or versions.lacks_version(observed, memory.versions)
+        bool(memory.store_error) or has_new_vm or versions.lacks_version(observed, memory.versions)
     )
 
 

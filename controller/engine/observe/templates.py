@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import reads
+from controller.core.lifecycle.extensions import template_extensions
 from controller.core.model.steps import DeleteSet
 from controller.core.rollout import versions
 from providers.errors import LeaseLost, ProviderError
@@ -18,19 +19,30 @@ if TYPE_CHECKING:
     from controller.engine.observe.observation import FleetObservation
     from controller.engine.pass_context import PassContext
     from controller.engine.services import TemplateStore
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, PoolVersion
+
+
+def _needs_templates(fleet: Fleet) -> bool:
+    """A rollback returns to an earlier template, and a new VM gets the extensions of its own, also after an edit."""
+    return fleet.update.rolling or any(map(template_extensions, fleet.pools))
+
+
+def _to_keep(fleet: Fleet, observed: Observed, *, creates: bool = False) -> tuple[PoolVersion, ...]:
+    """Templates may contain secrets, so a fleet without rollouts keeps them only until its new VMs are set up."""
+    serials = observed.serials
+    has_new_vms = creates or (serials is not None and serials.floor < serials.next)
+    is_needed = fleet.update.rolling or has_new_vms or versions.not_set_up(observed)
+    return versions.still_needed(fleet, observed) if is_needed and _needs_templates(fleet) else ()
 
 
 async def read_templates(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the templates that this process remembers and that are stored to an observation."""
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     store = context.services.templates
-    if not fleet.update.rolling:
+    if not _needs_templates(fleet):
         if memory.versions is None:
             return observation
-        return replace(
-            observation, memory=replace(memory, versions=None, stored_versions=frozenset())
-        )
+        return replace(observation, memory=replace(memory, versions=None))
     known = versions.with_those_of_spec(fleet, memory.versions or ())
     if store is not None and reads.is_store_due(observed, memory):
         memory = await _read(fleet, store, observed, replace(memory, versions=known))
@@ -41,7 +53,7 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     observed = versions.with_versions(observed, known)
     if error != observed.versions_error:
         observed = replace(observed, versions_error=error)
-    memory = replace(memory, versions=versions.still_needed(fleet, observed))
+    memory = replace(memory, versions=_to_keep(fleet, observed))
     return replace(observation, observed=observed, memory=memory)
 
 
@@ -66,14 +78,16 @@ async def save_templates(
     """Store the templates that are still needed, before any VM is created from one. Those of a deleted fleet are deleted."""
     if store is None or plan.is_managed_elsewhere:
         return memory
-    if plan.rollout == "" or any(isinstance(step, DeleteSet) for step in plan.steps):
+    needed = _to_keep(fleet, observed, creates=bool(plan.creates))
+    are_left_over = not needed and (plan.rollout == "" or memory.stored_versions)
+    if are_left_over or any(isinstance(step, DeleteSet) for step in plan.steps):
         with suppress(ProviderError):
             await store.write(fleet.ref, ())
         return replace(memory, stored_versions=frozenset())
     if (
         fleet.absent
         or memory.store_error
-        or frozenset(map(versions.digest_of, memory.versions or ())) == memory.stored_versions
+        or frozenset(map(versions.digest_of, needed)) == memory.stored_versions
     ):
         return memory
     # Another process may have stored a template since this one has read them.
