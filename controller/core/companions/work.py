@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
 
+_FOR_NEW_VMS = frozenset({"AssociationMissing", "BackupMissing"})
+"""The reasons of the steps that a frozen fleet still takes, because it grows."""
+
 
 @dataclass
 class Work:
@@ -77,6 +80,8 @@ class Work:
     def add(self, step: CompanionStep, noun: str) -> None:
         """Add a step, unless the last request for its VM has not ended, or has just failed."""
         change = step.change
+        if self.fleet.is_frozen and step.reason not in _FOR_NEW_VMS:
+            return
         attempt = self.memory.attempts.get((change.resource.lower(), change.instance.lower()))
         if error := attempt.error if attempt else self._failed_job(step):
             subject = f"{noun} {name_of(change.resource)}"

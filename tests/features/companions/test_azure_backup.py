@@ -11,6 +11,7 @@ from controller.core import guard
 from controller.core.model.companions import CompanionPlan, CompanionStep
 from providers.base import TagChange
 from providers.companions import BackupItem, Protect, Protection, StopProtection
+from providers.operations import SingleDelete
 from providers.simulated import backup
 from providers.simulated.provider import SimulatedProvider
 from tests.features.companions.companion_fleet import ARM_FIRST, BACKUP, BOTH, VAULT, CompanionFleet
@@ -218,3 +219,17 @@ def test_guard_rejects_wrong_steps(change: Any) -> None:
     observed = fleet.last.observed
     (violation,) = guard.check(fleet.fleet, observed, plan, observed.observed_at)
     assert violation.endswith(f"for {change.instance}, which the spec does not allow")
+
+
+def test_frozen_fleet_only_protects() -> None:
+    """A frozen fleet backs up the VM that replaces a lost one, and stops the backups of that only when its spec is valid again."""
+    fleet = CompanionFleet(backup=BACKUP)
+    fleet.edit(replicas=None, autoscale={"minReplicas": 3, "maxReplicas": 3})
+    fleet.provider = SimulatedProvider(fleet.region)
+    fleet.run(2)
+    fleet.fleet = replace(fleet.fleet, is_frozen=True)
+    fleet.by_hand(vm(1), SingleDelete())
+    fleet.run(60)
+    assert fleet.backups() == DAILY | {vm(4): "daily"}
+    fleet.edit()
+    fleet.until(lambda: fleet.backups()[vm(1)] != "daily", 60)

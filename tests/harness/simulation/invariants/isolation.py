@@ -53,7 +53,8 @@ def _only_adds(change: Change, reasons: set[str]) -> bool:
         return reasons == {"WarmPool"}
     if change.verb in {"create", "prepare"}:
         return reasons <= _MISSING
-    return change.verb == "putGroup" or isinstance(request, InstallExtension)
+    is_set_up = isinstance(request, InstallExtension) or reasons == {"BackupMissing"}
+    return change.verb == "putGroup" or is_set_up
 
 
 def others_not_frozen(truth: GroundTruth, process: Process, ref: ScaleSetRef, freeze: str) -> None:
