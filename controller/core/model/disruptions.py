@@ -58,7 +58,8 @@ class Disruption:
     def is_outstanding(self) -> bool:
         """Whether the fleet does not match its spec before this is done. Expiry and the like can wait for their time."""
         if self.stage is Stage.PENDING:
-            return self.reason not in OPTIONAL
+            # A notice is urgent, but the spec asks for nothing before the eviction.
+            return self.reason not in OPTIONAL and self.reason is not Reason.EVICTION_NOTICE
         return self.stage is not Stage.RESTING
 
     @property
