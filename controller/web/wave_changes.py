@@ -179,7 +179,7 @@ def _of_fleet(state: FleetState) -> tuple[FleetChange, ...]:
 
 
 def _stage(one: PoolRollout) -> Stage:
-    if one.is_rolled_back or one.stuck:
+    if one.is_rolled_back or (one.stuck and one.state != "Waiting"):
         return Stage.FAILED
     if one.state == "Done":
         return Stage.DONE

@@ -29,6 +29,7 @@ from controller.core.rollout import (
 from controller.core.rollout.expected_end import expected_end
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
+from controller.core.rollout.wave_overview import has_no_end
 from controller.core.scaling.kept_workers import is_switched_off
 from controller.spec.values import Process
 
@@ -213,8 +214,8 @@ def _rollout(
     if stop := _stop(context, progress):
         is_failure = progress.pause not in {None, Pause.ASKED}
         return replace(found, waits=stop[0], until=stop[1], held=not is_failure, stuck=is_failure)
-    if progress.waits:
-        return replace(found, waits=progress.waits.detail, until=progress.waits.until)
+    if waits := progress.waits:
+        return replace(found, waits=waits.detail, until=waits.until, stuck=has_no_end(waits))
     skipped = steps.skipped(context, pool, progress)
     is_baking = found.proving or (
         steps.present_step(context.fleet, progress) and not steps.is_held(context, pool, progress)

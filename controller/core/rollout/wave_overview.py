@@ -11,11 +11,13 @@ from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.off_hours import limit_at
 from controller.core.autoscale.replicas import parse_counts
+from controller.core.autoscale.schedules import occurrences
 from controller.core.model import tag_values
 from controller.core.model.interventions import with_pause
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WAVE
+from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WARM, WAVE
 from controller.core.rollout import image_history, versions
 from controller.core.rollout.progress import State, key_of_pool, parse_progress
 from controller.core.rollout.wave_record import parse_record
@@ -24,10 +26,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from datetime import datetime
 
+    from controller.core.autoscale.replicas import PoolCount
     from controller.core.model.waves import Policy
     from controller.core.rollout.progress import Progress
     from controller.core.rollout.wave_record import Record
-    from controller.spec.values import Fleet
+    from controller.spec.values import Fleet, Pool
 
 FAILURE_COUNTS_FOR = timedelta(days=1)
 """How long a fleet whose rollout has failed counts as rolling, so that a bad template does not reach one fleet after the other."""
@@ -37,12 +40,16 @@ _FAILED, _UNREAD = "failed", "cannot be read"
 _FROZEN, _SUSPENDED = "frozen", "suspended"
 _ROLLING, _WAITING = "rolling out", "not started"
 _DEALLOCATED = "no VM runs to try it"
-_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _DEALLOCATED, _ROLLING, _WAITING)
+_UNUSED = "no VM runs to try it, and no schedule starts one"
+_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _UNUSED, _DEALLOCATED, _ROLLING, _WAITING)
 
 
 @dataclass(frozen=True, slots=True)
 class FleetRolloutState:
-    """One fleet. ``unfinished`` says why its wave is not complete; empty if that does not depend on it."""
+    """One fleet. ``unfinished`` says why its wave is not complete; empty if that does not depend on it.
+
+    ``asleep`` says why its rollouts have no VM to work on; empty if they have.
+    """
 
     fleet: Fleet
     wave: int
@@ -50,6 +57,7 @@ class FleetRolloutState:
     tags: Mapping[str, str] | None
     record: Record | None = None
     progress: Mapping[str, Progress] = field(default_factory=dict)
+    asleep: str = ""
 
 
 @dataclass(frozen=True)
@@ -93,12 +101,16 @@ class Overview:
         ahead = bisect_left(self._queue, (queued_at, fleet.ref.id.lower()))
         if limit is None or len(rolling) + len(failed) + ahead < limit:
             return None
+        unused = [state.fleet.title for state in self.fleet_states if state.unfinished == _UNUSED]
+        unused = [name for name in unused if name in rolling]
         parts = (
             f"rolling out: {_some(rolling)}" if rolling else "",
             f"failed in the last 24 hours: {_some(failed)}" if failed else "",
             f"waiting longer: {ahead}" if ahead else "",
         )
         words = "; ".join(filter(None, parts))
+        if len(unused) >= limit:
+            words = f"{_UNUSED}: {_some(unused)}"
         return Blocked(Prevented.FLEETS_ROLLING, f"maxFleetsRolling is {limit} ({words})")
 
     @cached_property
@@ -158,6 +170,11 @@ class Overview:
         return Blocked(Prevented.WAVE, words, until=last + bake)
 
 
+def has_no_end(obstacle: Blocked) -> bool:
+    """Whether a fleet waits for another one that only load or a person can start. That one matches its spec, and is not stalled."""
+    return _UNUSED in obstacle.detail
+
+
 def _some(names: list[str]) -> str:
     more = len(names[_NAMED:])
     return ", ".join(names[:_NAMED]) + (f" and {more} more" if more else "")
@@ -197,24 +214,39 @@ def _fleet_state(
         return FleetRolloutState(fleet, wave, _UNREAD, None)
     fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
-    why = _unfinished(fleet, record, progress)
-    if fleet.suspended and why in {_ROLLING, _WAITING}:
-        why = _SUSPENDED
-    elif why in {_ROLLING, _WAITING} and _is_deallocated(fleet, tags, progress):
-        why = _DEALLOCATED
+    why, asleep = _unfinished(fleet, record, progress), _asleep(fleet, tags, progress, now)
+    if why in {_ROLLING, _WAITING}:
+        why = _SUSPENDED if fleet.suspended else asleep or why
     # The edit that the others have got may be in the spec that is not accepted.
-    return FleetRolloutState(fleet, wave, why or _FROZEN * fleet.is_frozen, tags, record, progress)
+    why = why or _FROZEN * fleet.is_frozen
+    return FleetRolloutState(fleet, wave, why, tags, record, progress, asleep)
 
 
-def _is_deallocated(
-    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress]
-) -> bool:
-    """Whether all pools with a rollout keep their disks and have the count 0. That may last, so it is not called rolling out."""
-    if not fleet.scale_in.deallocates:
-        return False
+def _asleep(
+    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress], now: datetime
+) -> str:
+    """Say that the pools with a rollout keep their disks and have the count 0. That may last, so it is not called rolling out."""
+    if not fleet.scale_in.deallocates or is_edited(fleet, progress):
+        return ""
     counts = parse_counts(tag_values.joined(tags, REPLICAS))
-    rolling = [counts.get(key) for key, its in progress.items() if its.state is State.ROLLING]
-    return bool(rolling) and all(entry and not entry.count for entry in rolling)
+    rolling = [
+        (pool, counts.get(key_of_pool(pool.name)))
+        for pool in fleet.pools
+        if (its := progress.get(key_of_pool(pool.name))) and its.state is State.ROLLING
+    ]
+    waking = [_wakes(pool, entry, now) for pool, entry in rolling if entry and not entry.count]
+    if not rolling or len(waking) < len(rolling):
+        return ""
+    # A fleet that keeps no VM is not waited for once it has had its turn.
+    return _DEALLOCATED if any(waking) or not tags.get(WARM) else _UNUSED
+
+
+def _wakes(pool: Pool, entry: PoolCount, now: datetime) -> bool:
+    """Whether a count of 0 may end at a known time: with off hours or an override, or by a schedule."""
+    rules = pool.autoscale
+    if rules is None or rules.min_replicas or entry.state.override:
+        return True
+    return bool(limit_at(rules, now) or occurrences(rules.schedules, now, timedelta()))
 
 
 def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Progress]) -> str:
@@ -255,4 +287,5 @@ def _proof(
     end = None if wanted and version in wanted.skip else image_history.proven_at(entries, version)
     if end:
         return "", end
-    return _ROLLING if own and state.record and state.record.is_rolling else _WAITING, None
+    is_rolling = own and state.record and state.record.is_rolling
+    return state.asleep or (_ROLLING if is_rolling else _WAITING), None

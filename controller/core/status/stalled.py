@@ -124,7 +124,9 @@ def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
     usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
     for rollout in plan.rollouts:
         if rollout.stuck:
-            yield _STUCK_CAUSES.get(rollout.cause, usual), rollout_notes.describe_all(plan)
+            is_queued = rollout.state == rollout_notes.WAITING
+            reason = Prevented.WAVE.value if is_queued else _STUCK_CAUSES.get(rollout.cause, usual)
+            yield reason, rollout_notes.describe_all(plan)
 
 
 def _with_subject(blocked: Blocked) -> str:

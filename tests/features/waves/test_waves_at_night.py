@@ -22,6 +22,13 @@ pytestmark = pytest.mark.slow
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
 ENVS = {"dev": "dev", "prod": "prod"}
 NIGHT = {"name": "night", "from": "13:00", "until": "16:00", "running": 0}
+PAST = {
+    "name": "fair",
+    "date": "2020-01-01",
+    "readyAt": "08:00",
+    "until": "09:00",
+    "minReplicas": 1,
+}
 
 
 class _NoMetrics:
@@ -37,6 +44,15 @@ def _with_nights(**spec: Any) -> ManyFleets:
     world.edit("dev", autoscale=rules, scaleIn={"how": "Deallocate"})
     world.services = [replace(one, samples=_NoMetrics()) for one in world.services]
     return world
+
+
+def _stalled(world: ManyFleets) -> dict[str, str]:
+    return {
+        name: found.reason
+        for name, report in world.reports.items()
+        for found in report.status.conditions
+        if (found.type, found.status) == ("Stalled", "True")
+    }
 
 
 def _skip_to(world: ManyFleets, minute: int) -> None:
@@ -71,8 +87,37 @@ def test_night_during_the_rollout() -> None:
     world.edit(*ENVS, template=template(NEW))
     world.run(6)
     assert world.waits("prod").endswith("(no VM runs to try it: dev)")
-    assert world.state("dev") == "Waiting"
+    assert (world.state("dev"), _stalled(world)) == ("Waiting", {})
     assert world.waits("dev") == "it continues when its deallocated VMs run again"
+
+
+@pytest.mark.parametrize("obstacle", ["edit", "version", "limit"])
+def test_fleet_without_load(obstacle: str) -> None:
+    """A fleet is stalled while it waits for one whose VMs no schedule starts, and goes on when these run."""
+    following = {"image": "latest", "update": quick(0, image={"follow": True, "minAgeDays": 0})}
+    policy = Policy((), max_rolling=1) if obstacle == "limit" else DEV_FIRST
+    world = ManyFleets(policy, ENVS, **following if obstacle == "version" else {})
+    del world.specs["dev"]["replicas"]
+    world.services = [replace(one, samples=_NoMetrics()) for one in world.services]
+    one_vm = {"minReplicas": 1, "maxReplicas": 1, "stabilizationMinutes": 1}
+    world.edit("dev", autoscale=one_vm, scaleIn={"how": "Deallocate"})
+    world.run(2)
+    if obstacle == "limit":
+        world.edit("dev", template=template(NEW))
+        world.until(lambda: "dev" in world.started)
+    world.edit("dev", autoscale=one_vm | {"minReplicas": 0, "schedules": [PAST]})
+    world.run(10)
+    if obstacle == "version":
+        world.region.publish_image("30.0.1")
+        world.skip(1)
+    else:
+        world.edit(*ENVS, template=template(NEW))
+    world.run(6)
+    assert _stalled(world) == {"prod": "Wave"}
+    assert world.waits("prod").endswith("and no schedule starts one: dev)")
+    world.edit("dev", autoscale=one_vm)
+    world.until(lambda: "prod" in world.started, minutes=30)
+    assert _stalled(world) == {}
 
 
 class _Listing:

@@ -86,11 +86,11 @@ class Ending:
         self.began = world.now
         self.changed_at = dict.fromkeys(world.desired, world.now)
         while not world.finished.is_set():
-            situations = [self._situation(ref) for ref in world.refs]
+            situations = [self.situation(ref) for ref in world.refs]
             found: dict[str, str | None] = {}
             for it in situations:
                 world.report_all("I38", outcomes.few_creations(it, self.began))
-                holds_wave = any(found.values()) or situations[0].is_asleep
+                holds_wave = any(found.values()) or situations[0].wakes_by_itself
                 found[it.fleet.ref.name] = self._obstacle(it, earlier=holds_wave)
             if None not in found.values():
                 for it in situations:
@@ -104,7 +104,8 @@ class Ending:
             await pass_time(_CHECK_SECONDS)
         return None
 
-    def _situation(self, ref: ScaleSetRef) -> Situation:
+    def situation(self, ref: ScaleSetRef) -> Situation:
+        """Return a fleet as it is now, and note when its VMs have changed."""
         world = self._world
         fleet, now = world.spec_of(ref), world.checker.moment(ref)
         assert fleet is not None, world.desired[ref.name].text.decode()
@@ -114,7 +115,7 @@ class Ending:
         return outcomes.situation(world, with_latest_image(fleet, world.events.latest_image), now)
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
-        """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or is asleep."""
+        """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or sleeps until a known time."""
         world, ref = self._world, it.fleet.ref
         # A plan that was made while the windows were closed may not show all work.
         opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
@@ -200,7 +201,7 @@ class Ending:
         elif await self._pass_after(_QUIET_HOURS) and await self._pass_after(1):
             world.report("I20", "writes begin again a day after they have ended")
         for ref in world.refs:
-            for invariant, words in outcomes.differences(self._situation(ref)):
+            for invariant, words in outcomes.differences(self.situation(ref)):
                 world.report(invariant, f"a day after the work has ended, {words}")
         reports = world.controllers.reports
         world.report_all("I22", convergence.no_orphans(world.checker))
@@ -238,7 +239,7 @@ class Ending:
         count just before its daemon was stopped.
         """
         at_rest = self._counts_at_rest.get(ref.name, {})
-        if any(most < at_rest.get(pool.name, 0) for pool, _, most in self._situation(ref).ranges):
+        if any(most < at_rest.get(pool.name, 0) for pool, _, most in self.situation(ref).ranges):
             return True
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)

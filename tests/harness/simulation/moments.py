@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values, tags
+from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
 from controller.core.rollout.versions import image_of
@@ -68,10 +69,12 @@ class Moment:
         return {name: vm for name, vm in self.vms.items() if name not in self.roles}
 
     @property
-    def new_warm(self) -> dict[str, InstanceRecord]:
-        """The VMs that were created for a warm pool, and have not been deallocated for it yet."""
+    def broken_warm(self) -> dict[str, InstanceRecord]:
+        """The VMs that were created for a warm pool and should work by now, but do not. They are reported, and kept for hours."""
         new = (name for name, role in self.roles.items() if "n" in role and "@" not in role)
-        return {name: self.vms[name] for name in new}
+        late = self.at - CREATION_TIMEOUT.total_seconds()
+        failing = (self.vms[name] for name in new if name not in self.proven)
+        return {vm.name: vm for vm in failing if vm.created_at < late}
 
     @property
     def held(self) -> frozenset[str]:

@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from providers.base import ScaleSetRef
-    from providers.simulated.world.records import InstanceRecord
-    from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.spec_text import DesiredFleet
     from tests.harness.simulation.world import World
 
@@ -94,17 +92,8 @@ class People:
         return (
             world.lasting.are_in_force
             or any(map(self._has_bad_template, world.refs))
-            or any(
-                now.held or self.broken_new_warm(now)
-                for now in map(world.checker.moment, world.refs)
-            )
+            or any(now.held or now.broken_warm for now in map(world.checker.moment, world.refs))
         )
-
-    def broken_new_warm(self, now: Moment) -> dict[str, InstanceRecord]:
-        """Return the new VMs of a warm pool that do not work after a change by people."""
-        was_changed = self._world.checker.has_foreign_change
-        broken = now.new_warm.keys() - now.healthy
-        return {name: now.vms[name] for name in sorted(broken) if was_changed(name)}
 
     def remove_obstacles(self, obstacles: Mapping[str, str], *, again: bool) -> None:
         """End all that can stop a fleet. If one has stopped ``again``, its spec gets more room too."""
@@ -192,7 +181,7 @@ class People:
         """Start and repair VMs. Evenkeel does that only with ``repair``, and never for one that a person has stopped."""
         world, region = self._world, self._world.region.world
         now = world.checker.moment(ref)
-        for vm in (now.members | self.broken_new_warm(now)).values():
+        for vm in (now.members | now.broken_warm).values():
             repaired = replace(vm, problem=None, health=Health.HEALTHY)
             if vm.life.phase in _OFF:
                 world.checker.by_people.add(vm.name.lower())

@@ -103,16 +103,6 @@ class Situation:
             if version_of(vm) != version_in(pool)
         }
 
-    @cached_property
-    def broken_warm(self) -> set[str]:
-        """The new VMs of a warm pool that a lasting condition, a bad template or a person keeps from working, for hours."""
-        lasting, fails = self.world.lasting, self.world.events.outcomes_of
-        return self.world.people.broken_new_warm(self.now).keys() | {
-            vm.name
-            for vm in self.now.new_warm.values()
-            if vm.name in lasting.dead or lasting.is_silent(vm) or fails(version_of(vm))
-        }
-
     @property
     def lacks_vms(self) -> bool:
         """Whether a member does not work, or a pool has too few."""
@@ -130,11 +120,23 @@ class Situation:
         return any(pools) or any(outside) or bool(self.now.old_vms)
 
     @property
-    def is_asleep(self) -> bool:
-        """Whether a rollout cannot try its template, because a pool that keeps its disks has no VM running for now."""
-        idle = (self.now.rollout(pool) for pool, _, most in self.ranges if not most)
-        is_untried = any(found and found.state is State.ROLLING for found in idle)
-        return is_untried and self.fleet.scale_in.deallocates
+    def asleep(self) -> list[Pool]:
+        """The pools that keep their disks and have no VM running, so that their rollout cannot try its template."""
+        idle = (
+            pool for pool, _, most in self.ranges if not most and self.fleet.scale_in.deallocates
+        )
+        return [
+            pool
+            for pool in idle
+            if (found := self.now.rollout(pool)) and found.state is State.ROLLING
+        ]
+
+    @property
+    def wakes_by_itself(self) -> bool:
+        """Whether a pool is asleep that a schedule starts, or that only off hours or an override keep at 0."""
+        rules = filter(None, (pool.autoscale for pool in self.asleep))
+        has_end = any(found.min_replicas or found.schedules or found.off_hours for found in rules)
+        return has_end or bool(self.asleep and self.world.events.overrides)
 
     @property
     def cannot_spare_vm(self) -> bool:
@@ -271,7 +273,10 @@ def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
         for name, vm in it.now.vms.items()
         if name in it.now.roles and pool_of(it.fleet, vm) is pool and "@" not in it.now.roles[name]
     ]
-    if running := {vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST} - it.broken_warm:
+    if (
+        running := {vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST}
+        - it.now.broken_warm.keys()
+    ):
         yield f"the warm VMs {sorted(running)} are not deallocated"
     wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
     is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
@@ -351,6 +356,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
     "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
     "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
+    "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
     "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
     **dict.fromkeys(
@@ -426,7 +432,7 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
         is_ready = ready.status is ConditionStatus.TRUE and not is_stalled
         is_ready |= ready.reason in _NEVER_CHANGED
-        is_ready &= it.remains | it.broken_warm <= {
+        is_ready &= it.remains | it.now.broken_warm.keys() <= {
             blocked.instance for blocked in report.plan.blocked
         }
         has_work = _work_on_others(report.plan, _left_to_azure(it, report.plan))
