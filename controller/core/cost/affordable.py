@@ -10,7 +10,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controller.core.cost.planning import allowance
+from controller.core.cost.planning import allowance, places_of
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
@@ -120,10 +120,11 @@ def _counts(context: PlanningContext, growth: _Growth, single: Sequence[Member])
     """Return the count of each pool by name."""
     present = Counter(context.pools[vm.name].name for vm in single)
     counts = Counter({pool.name: pool.count for pool in context.fleet.pools})
-    # The surplus VMs of a pool that has become smaller serve in place of refused ones, so the fleet goes on wanting them.
-    surplus = (present - counts).total() + len(context.by_phase.outside)
-    unapproved = Counter(vm.pool for vm in growth.allowed.kept.elements()) - counts
-    standing_in = min(surplus, growth.allowed.released.total() + unapproved.total())
+    places = Counter({pool.name: places_of(pool) for pool in context.fleet.pools})
+    # The VMs that an edit takes from a pool serve in place of refused ones, so the fleet goes on wanting them.
+    surplus = (present - places).total() + len(context.by_phase.outside)
+    undeletable = Counter(vm.pool for vm in growth.allowed.kept.elements()) - places
+    standing_in = min(surplus, growth.allowed.released.total() + undeletable.total())
     for pool in (pool for pool in context.fleet.pools if pool.name in growth.refusals):
         allowed = max(growth.allowed.count(pool.name), _highest_slot(context, pool))
         counts[pool.name] = min(pool.count, allowed + standing_in)

@@ -195,11 +195,11 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     for pool in context.fleet.pools:
         own, before = _of_pool(present, pool.name), _of_pool(fleet.recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
-        chosen = _first(terms, own & before, pool.count)
+        chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
         vacant += _first(terms, before - own, min(pool.count, before.total()) - chosen.total())
-    kept |= _unapproved(context, fleet, present)
+    kept |= _undeletable(context, fleet, names)
     room = min(context.fleet.count, fleet.recorded.total()) - kept.total() - vacant.total()
     released = _first(terms, fleet.recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
@@ -210,16 +210,24 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     return found
 
 
-def _unapproved(
-    context: PlanningContext, fleet: _Fleet, present: Counter[PoolVm]
-) -> Counter[PoolVm]:
-    """Return the VMs that keep their part of the limits even if they are surplus, because the approval may never come."""
-    needed = needed_approval(context)
-    if needed is None or needed.given:
-        return Counter()
-    found = present & fleet.recorded if needed.holds_scale_in else Counter()
+def places_of(pool: Pool) -> int:
+    """Return how many VMs of a pool keep their part of the limits while they exist.
+
+    Demand may return before a surplus VM is gone, so only an edit gives the part of an existing VM to another pool.
+    """
+    return max(pool.count, pool.wanted.left)
+
+
+def _undeletable(context: PlanningContext, fleet: _Fleet, names: Iterable[str]) -> Counter[PoolVm]:
+    """Return the VMs that keep their part even if an edit removes them, because an approval or the end of a lock may never come."""
+    needed, may_delete = needed_approval(context), context.blockers.may_delete
+    is_unapproved = needed is not None and not needed.given
+    is_held = is_unapproved and needed is not None and needed.holds_scale_in
+    staying = Counter(fleet.counted[name] for name in names if is_held or not may_delete(name))
+    found = staying & fleet.recorded
+    outside = (vm for vm in context.by_phase.outside if is_unapproved or not may_delete(vm.name))
     # Without its pool, only the record says whether a VM needs a Windows licence.
-    for pool, number in Counter(vm.pool or "" for vm in context.by_phase.outside).items():
+    for pool, number in Counter(vm.pool or "" for vm in outside).items():
         found |= _first(fleet.terms, _of_pool(fleet.recorded, pool), number)
     return found
 

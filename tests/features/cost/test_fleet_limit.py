@@ -192,6 +192,37 @@ def test_unapproved_removal_frees_no_money() -> None:
     assert [one.tags[tags.POOL] for one in web.vms.values()] == ["b"] * 11
 
 
+def test_held_vm_frees_no_money() -> None:
+    """At its limit, a fleet gets no VM in another pool for one that a hold keeps, until the hold ends."""
+    web = PricedFleet(3, **pools(a=3, b=0), update={"maxSurge": 3})
+    web.hold(vm(1))
+    web.edit(**pools(a=0, b=3))
+    web.run(15)
+    assert (web.serving_by_pool()["b"], len(web.vms)) == (2, 3)
+    web.hold(vm(1), value=None)
+    web.converge()
+    assert web.serving_by_pool()["b"] == len(web.vms) == 3
+
+
+def test_returning_demand_stays_within_the_limit() -> None:
+    """A pool gets the money of one whose count has fallen only when those VMs are gone, because the count may rise again."""
+    spec = pools(a=3, b=1)
+    web = ScalingFleet(**spec, drain={"timeoutMinutes": 10})
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(limits={"maxHourlyCost": 4})
+    web.one_pass()
+    web.scale(1)
+    spec["pools"][1]["replicas"] = 3
+    web.edit(**spec)
+    web.missing = 4
+    web.run(3)
+    web.scale(None)
+    web.run(10)
+    assert (web.sent("create", "delete"), len(web.serving)) == ([], 4)
+    web.scale(1)
+    web.until(lambda: web.serving_by_pool()["b"] == len(web.vms) - 1 == 3, 30)
+
+
 def test_warm_vms() -> None:
     """Autoscaling starts only as many warm VMs as the limit allows."""
     web = ScalingFleet(2, autoscale=autoscale(warm={"members": 3}))
