@@ -100,6 +100,7 @@ class DisruptionChecker(InvariantChecker):
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
+        moved_between_pools: How many VMs each fleet has got while an edit was taking others from a pool.
     """
 
     replacements = REPLACED | _BESIDE_POOL
@@ -120,6 +121,7 @@ class DisruptionChecker(InvariantChecker):
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}
+        self.moved_between_pools: Counter[str] = Counter()
         self.had_quota = False
         self._broke: set[str] = set()
         self._operated: dict[str, float] = {}
@@ -352,6 +354,9 @@ class DisruptionChecker(InvariantChecker):
         if isinstance(change.request, ScaleSetRequest):
             self._records_written(process, intent.fleet, change.request.tags)
         moments = self._moments(process, change.ref)
+        self.moved_between_pools[change.ref.name] += features.is_move_between_pools(
+            change, intent.fleet, moments
+        )
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))
         for name, action in _disrupted_by(change).items():

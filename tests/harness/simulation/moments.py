@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
+from collections import Counter
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -195,9 +196,16 @@ def with_fewest_vms(fleet: Fleet, moments: Sequence[Moment]) -> Fleet:
         return _with_replicas(fleet, [0] * len(counts))
     withheld = 0
     if (limit := fleet.limits.max_hourly_cost) is not None and fleet.quorum is None:
-        billed = max(len(moment.roles) for moment in moments)
+        billed = max(len(moment.roles) + _left_by_demand(fleet, moment) for moment in moments)
         withheld = max(0, with_most_vms(fleet, moments).replicas + billed - int(limit))
     return _with_replicas(fleet, [max(0, count - withheld) for count in counts])
+
+
+def _left_by_demand(fleet: Fleet, moment: Moment) -> int:
+    """Count the VMs beyond what the autoscaler or an override wants. Other pools get their money only when they are gone."""
+    sizes = Counter(pool.name for vm in moment.members.values() if (pool := pool_of(fleet, vm)))
+    scaled = (pool for pool in fleet.pools if fleet.pools[1:] and _entry(pool, moment))
+    return sum(max(0, sizes[pool.name] - min(_counts(pool, [moment]))) for pool in scaled)
 
 
 def _with_replicas(fleet: Fleet, counts: Sequence[int]) -> Fleet:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.spec.values import Action
-from providers.base import InstanceRequest
+from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
 from providers.migration import OldVmAction, OldVmChange
 from providers.simulated.world import attachments
@@ -148,6 +148,16 @@ def cost_limit_is_kept(
     is_growth = SPOT_PRICE + least_cost(fleet, moments, in_place) > most
     if is_growth and cost > limit:
         yield f"{change.names[0]} raises the cost to at least {cost}, and the limit is {limit}"
+
+
+def is_move_between_pools(change: Change, fleet: Fleet, moments: Sequence[Moment]) -> bool:
+    """Whether a VM is created or started while an edit has taken VMs from a pool, and these still exist."""
+    if change.verb != "create" and change.request is not PowerOperation.START:
+        return False
+    had = {name: vm for moment in moments for name, vm in moment.members.items()}
+    pools = [pool_of(fleet, vm) for vm in had.values() if vm.tags.get(tags.REPLACES) not in had]
+    has_surplus = any(pools.count(pool) > _left_by_edit(pool) for pool in fleet.pools)
+    return None in pools or (has_surplus and len(fleet.pools) > 1)
 
 
 def waves_keep_their_order(

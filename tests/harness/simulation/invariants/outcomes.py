@@ -503,7 +503,7 @@ def few_creations(it: Situation, since: float) -> Iterator[str]:
 def costs_are_within_limit(it: Situation) -> Iterator[str]:
     """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size.
 
-    A VM that people have added or started keeps its place above the limit, and so do its successors.
+    No VM is deleted for a limit, so a place may stay that people have added, or that existed twice in a move between pools.
     """
     specs, prefix = it.world.specs_of(it.fleet.ref), f"{it.fleet.ref.name}-"
     limits = [spec.limits.max_hourly_cost for spec in specs]
@@ -511,7 +511,8 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
     added = {name for name in it.world.checker.by_people if name.startswith(prefix)}
     added.update(name for spec in specs for name in spec.adopt)
     cost = least_cost(it.fleet, [it.now], it.now.members.values())
-    if cost > highest + REGULAR_PRICE * len(added) and it.fleet.quorum is None:
+    places = len(added) + it.world.checker.moved_between_pools[it.fleet.ref.name]
+    if cost > highest + REGULAR_PRICE * places and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
 
