@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
+from controller.core.model.events import EventReason
 from controller.core.model.reasons import Prevented
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import rollout_notes
@@ -123,7 +124,10 @@ def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
     )
     usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
     for rollout in plan.rollouts:
-        if rollout.stuck:
+        if rollout.held and rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST:
+            # Unlike a pause that a person has asked for, nobody knows that it has to be ended.
+            yield Prevented.PAUSED.value, rollout_notes.describe_all(plan)
+        elif rollout.stuck:
             is_queued = rollout.state == rollout_notes.WAITING
             reason = Prevented.WAVE.value if is_queued else _STUCK_CAUSES.get(rollout.cause, usual)
             yield reason, rollout_notes.describe_all(plan)

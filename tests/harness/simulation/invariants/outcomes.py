@@ -357,6 +357,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
     "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
     "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
+    "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
     "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
     **dict.fromkeys(
