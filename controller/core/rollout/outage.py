@@ -15,6 +15,7 @@ from controller.core.model.tags import SUBSTITUTE_FOR
 from controller.core.placement.vacated import read_vacated
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import edits, members
+from controller.core.rollout.image_history import order
 from controller.core.rollout.progress import State
 from providers.base import PowerState
 
@@ -143,11 +144,18 @@ def _unproven(context: PlanningContext) -> frozenset[str]:
         good, present = members.good_version(context, progress), members.active(context, pool)
         if progress.good == progress.target:
             found += (one for one in present if members.was_created(one, progress))
+        # All versions of ``latest`` have the same fingerprint.
+        found += (one for one in present if _has_later_image(one, progress.good_image))
         if good is None:
             found += (one for one in present if members.is_updated(pool, one, progress.oldest))
         else:
             found += (one for one in present if members.is_outdated(good, one))
     return frozenset(one.name for one in found)
+
+
+def _has_later_image(member: Member, proven: str) -> bool:
+    version = member.instance.image_version
+    return bool(proven and version and not member.adopted and order(version) > order(proven))
 
 
 def last_seen(context: PlanningContext, member: Member, scope: str) -> datetime | None:

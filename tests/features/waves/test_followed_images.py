@@ -156,3 +156,15 @@ def test_version_that_failed_in_an_earlier_wave() -> None:
     world.until(lambda: "prod" in world.started)
     assert V1 not in world.images("prod")
     assert V2 in world.images("prod")
+
+
+def test_bad_version_makes_no_zone_suspect() -> None:
+    """The VMs of a version that has failed are no sign of an outage of their zone, so an edit that names another replaces them."""
+    update = _following(minAgeDays=0) | {"maxSurge": "100%", "onFailure": "Pause", "steps": []}
+    web = RunningFleet(replicas=4, template=template("latest"), update=update)
+    web.region.add(BadTemplate(image=V1))
+    web.region.publish_image(V1)
+    web.until(lambda: web.rollout.state == "Paused")
+    web.edit(V2)
+    web.converge(60)
+    assert web.images == {V2: 4}
