@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.protection import adopted_commands
 from controller.core.rollout import advance, edits, failures, steps
-from controller.core.rollout.progress import Pause, Progress, State
+from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from controller.core.rollout.wave_turn import is_waiting
 
 if TYPE_CHECKING:
@@ -31,13 +31,24 @@ class Command(StrEnum):
 def after_command(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
     """Return the value of ``evenkeel-rollout`` after a command for one pool, or for all to which it applies."""
     progress, chosen = advance.advance(context), pools_for(context, command, pool_name)
-    entries = (
+    entries = [
         _after(context, pool, progress[pool.name], command)
         if pool.name in chosen
         else progress[pool.name]
         for pool in context.fleet.pools
-    )
+    ]
+    if command in {Command.PAUSE, Command.RESUME}:
+        entries += (_with_pause(former, command) for former in _former_entries(context, pool_name))
     return advance.tag_value(context, entries)
+
+
+def _former_entries(context: PlanningContext, pool_name: str | None) -> list[Progress]:
+    """Return the entries of removed pools that still have VMs. Such a pool may come back, or a new one may take its entry."""
+    stored = read_progress(context.observed)
+    if pool_name is not None and key_of_pool(pool_name) in stored:
+        return []
+    keys = {key_of_pool(vm.pool or "") for vm in context.by_phase.outside}
+    return [entry for key, entry in stored.items() if key in keys]
 
 
 def pools_for(context: PlanningContext, command: Command, pool_name: str | None = None) -> set[str]:
@@ -103,11 +114,8 @@ def _undo_refusal(
 
 def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Command) -> Progress:
     match command:
-        case Command.PAUSE:
-            return replace(progress, pause=progress.pause or Pause.ASKED, serving_since=None)
-        case Command.RESUME:
-            is_retry = progress.pause not in {None, Pause.ASKED}
-            return replace(progress, pause=None, failed=0 if is_retry else progress.failed)
+        case Command.PAUSE | Command.RESUME:
+            return _with_pause(progress, command)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1
             image = progress.image or progress.good_image
@@ -122,6 +130,13 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
             return steps.next_step(context.fleet, pool, progress) if is_ended else progress
         case Command.RESTART:
             return _restarted(context, pool, progress)
+
+
+def _with_pause(progress: Progress, command: Command) -> Progress:
+    if command is Command.PAUSE:
+        return replace(progress, pause=progress.pause or Pause.ASKED, serving_since=None)
+    is_retry = progress.pause not in {None, Pause.ASKED}
+    return replace(progress, pause=None, failed=0 if is_retry else progress.failed)
 
 
 def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

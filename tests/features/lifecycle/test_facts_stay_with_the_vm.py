@@ -387,6 +387,21 @@ def test_renamed_and_edited_without_replicas() -> None:
     web.until(lambda: web.images == {NEW: 1}, 20)
 
 
+@pytest.mark.parametrize("name", ["front", "blue"])
+def test_pause_reaches_a_removed_pool(name: str) -> None:
+    """A pause holds for VMs that are in no pool of the spec, when they join a renamed pool or their own comes back."""
+    web = RunningFleet(update=quick(0), **pools(blue=1))
+    web.edit(**pools(NEW, front=0))
+    web.run(2)
+    web.command("pause")
+    web.run(2)
+    web.edit(**pools(NEW, **{name: 1}))
+    web.run(10)
+    assert web.images == {OLD: 1}
+    web.command("resume")
+    web.until(lambda: web.images == {NEW: 1}, 20)
+
+
 @pytest.mark.parametrize("free", [1, 2, 3])
 def test_rollout_with_few_free_tags(free: int) -> None:
     """A rollout that deletes VMs first ends although the scale set has no room for all records about their successors."""
