@@ -10,6 +10,7 @@ from controller.core.disruption import reads
 from controller.core.lifecycle.extensions import template_extensions
 from controller.core.model.steps import DeleteSet
 from controller.core.rollout import versions
+from controller.core.rollout.progress import read_progress
 from providers.errors import LeaseLost, ProviderError
 from providers.moved import forward
 
@@ -22,24 +23,30 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, PoolVersion
 
 
-def _needs_templates(fleet: Fleet) -> bool:
-    """A rollback returns to an earlier template, and a new VM gets the extensions of its own, also after an edit."""
-    return fleet.update.rolling or any(map(template_extensions, fleet.pools))
+def _has_rollouts(fleet: Fleet, observed: Observed, plan: Plan | None = None) -> bool:
+    """An unfinished rollout stays recorded while its ``update`` is missing, which a merge may have lost."""
+    is_dropped = plan is not None and plan.rollout == ""
+    return fleet.update.rolling or (bool(read_progress(observed)) and not is_dropped)
 
 
-def _to_keep(fleet: Fleet, observed: Observed, *, creates: bool = False) -> tuple[PoolVersion, ...]:
-    """Templates may contain secrets, so a fleet without rollouts keeps them only until its new VMs are set up."""
+def _has_extensions(fleet: Fleet) -> bool:
+    return any(map(template_extensions, fleet.pools))
+
+
+def _to_keep(fleet: Fleet, observed: Observed, plan: Plan | None = None) -> tuple[PoolVersion, ...]:
+    """Return the templates for rollbacks, and for the extensions of new VMs. They may contain secrets, so no others are kept."""
     serials = observed.serials
-    has_new_vms = creates or (serials is not None and serials.floor < serials.next)
-    is_needed = fleet.update.rolling or has_new_vms or versions.not_set_up(observed)
-    return versions.still_needed(fleet, observed) if is_needed and _needs_templates(fleet) else ()
+    is_creating = (plan and plan.creates) or (serials is not None and serials.floor < serials.next)
+    sets_up = _has_extensions(fleet) and (is_creating or versions.not_set_up(observed))
+    is_needed = sets_up or _has_rollouts(fleet, observed, plan)
+    return versions.still_needed(fleet, observed) if is_needed else ()
 
 
 async def read_templates(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the templates that this process remembers and that are stored to an observation."""
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     store = context.services.templates
-    if not _needs_templates(fleet):
+    if not (_has_rollouts(fleet, observed) or _has_extensions(fleet)):
         if memory.versions is None:
             return observation
         return replace(observation, memory=replace(memory, versions=None))
@@ -78,7 +85,7 @@ async def save_templates(
     """Store the templates that are still needed, before any VM is created from one. Those of a deleted fleet are deleted."""
     if store is None or plan.is_managed_elsewhere:
         return memory
-    needed = _to_keep(fleet, observed, creates=bool(plan.creates))
+    needed = _to_keep(fleet, observed, plan)
     are_left_over = not needed and (plan.rollout == "" or memory.stored_versions)
     if are_left_over or any(isinstance(step, DeleteSet) for step in plan.steps):
         with suppress(ProviderError):

@@ -9,7 +9,7 @@ import pytest
 
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.simulated.world.scenario import BadTemplate
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -87,4 +87,22 @@ def test_edit_before_the_extensions(process: str) -> None:
     web.memory = other
     web.run(15)
     assert web.names("install") == [vm(2)]
+    assert not any(web.services.templates.versions.values())
+
+
+@pytest.mark.parametrize("health", [{}, {"health": None}])
+def test_lost_update_block_keeps_the_templates(health: dict[str, Any]) -> None:
+    """A rollout can be undone after a merge has lost ``update`` for a while; when that is removed afterwards, no template stays stored."""
+    web = RunningFleet(replicas=2, update=quick(30), template=template(**health))
+    web.edit(template=template(NEW, **health))
+    web.until(lambda: web.sent("delete"))
+    web.edit(update=None)
+    web.run(12)
+    web.edit(update=quick(30))
+    web.command("undo")
+    web.until(lambda: web.images == {OLD: 2}, 20)
+    web.edit(template=template(**health))
+    web.converge()
+    web.edit(update=None)
+    web.run(12)
     assert not any(web.services.templates.versions.values())
