@@ -71,6 +71,8 @@ class FaultyLeases:
         if world.occurs(Fault.LEASE_BUSY):
             raise Transient("ServerBusy", "the store is busy; nothing was done")
         result = action()
+        if verb in {"acquire", "release"} and name.startswith("claims/"):
+            world.rates.claims_changed(self.process)
         world.record.line(world.now, self.process.name, "lease", verb, name)
         await pass_time(rng.uniform(0.005, 0.05))
         await self.process.checkpoint()

@@ -52,6 +52,7 @@ class _Fleet:
     began_at: float = 0.0
     ended_at: float | None = None
     last_end: float = 0.0
+    claimed_at: float = -1.0
 
 
 class Rates:
@@ -75,6 +76,12 @@ class Rates:
     def specs_changed(self) -> None:
         """The specs have changed, or are readable again."""
         self._specs_changed_at = self._world.now
+
+    def claims_changed(self, process: Process) -> None:
+        """A process has claimed fleets or handed them over. Each gets a pass at once, also a failing one."""
+        for (who, _), one in self._fleets.items():
+            if who is process:
+                one.claimed_at = self._world.now
 
     def sending(self, process: Process, ref: ScaleSetRef | None, what: str) -> None:
         """A process sends a request."""
@@ -181,7 +188,7 @@ class Rates:
         """I13: after consecutive failed passes, the next pass waits 2, 4, 8 … seconds, up to five minutes."""
         if one.failures == 0 or one.ended_at is None:
             return
-        if self._may_have_read_edit(process, one.began_at):
+        if one.claimed_at >= one.began_at or self._may_have_read_edit(process, one.began_at):
             return
         pause, now = min(2.0**one.failures, LONGEST_BACKOFF_SECONDS), self._world.now
         if now - one.ended_at < pause - _RECEIVED_SECONDS:
