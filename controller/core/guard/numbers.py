@@ -11,7 +11,6 @@ from controller.core.guard import cost as guard_cost
 from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
-from controller.core.model.steps import Tag
 from controller.core.model.tags import REPLACES
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import Health, PowerState, ProvisioningState
@@ -37,6 +36,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     members = proposal.for_members
     fleet, observed, plan, now = members.fleet, members.observed, members.plan, members.now
     yield from _deletion_limits(fleet, observed, plan, now)
+    yield from _room_for_adopted(members, proposal.observed)
     yield from _removed_pools(fleet, observed, plan)
     no_loss = _without_traffic(members) & {*plan.victims, *disruption.restarted_names(plan)}
     yield from _availability(fleet, observed, plan, now, no_loss)
@@ -54,13 +54,14 @@ def _without_traffic(proposal: Proposal) -> frozenset[str]:
     names = {name for pool in pools for name, is_on in pool.enabled.items() if not is_on}
     names.update(name for name, record in records.items() if _OUT_OF_SERVICE.search(record))
     names.update(companions.unreached if companions else ())
-    return frozenset(name for name in names if not records.get(name, "").startswith("i"))
+    own = {name for name, record in records.items() if record[0] == "i" and proposal.fleet.drain}
+    return frozenset(names - own)
 
 
 def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
     """Automatic deletions stay within their limit, and large requested ones need an approval."""
     inferred = sum(len(step.victims) for step in plan.deletes if step.inferred)
-    members = _size(observed, plan, now)
+    members = _size(observed, now)
     cap = fleet.limits.max_delete
     cap = max(1, members // 10) if cap is None else cap
     overridden = any(one.guard == "maxDelete" and one.until > now for one in fleet.limits.overrides)
@@ -71,9 +72,14 @@ def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime
     edited = _removed_by_edit(fleet, observed, explicit, now) if explicit else 0
     if edited > 10 and edited * 100 > 30 * members and plan.approval is None:
         yield f"{edited} of {members} VMs would be deleted without approval"
-    adopted = _tagged(plan)
-    joins = any(not one.owned and one.name in adopted for one in observed.members)
-    if explicit and joins and len(fleet.pools) == 1 and plan.approval is None:
+
+
+def _room_for_adopted(members: Proposal, before: Observed) -> Iterator[str]:
+    """A scale-in that makes room for adopted VMs needs an approval."""
+    plan = members.plan
+    explicit = sum(len(step.victims) for step in plan.deletes if step.reason in _NEED_APPROVAL)
+    joins = {vm.name for vm in members.observed.owned} - {vm.name for vm in before.managed}
+    if explicit and joins and len(members.fleet.pools) == 1 and plan.approval is None:
         yield f"{explicit} VMs would be deleted for adopted ones without approval"
 
 
@@ -95,9 +101,11 @@ def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str
     approval = plan.approval
     if approval is not None and approval.removes_pool and approval.given:
         return
-    staying = {vm.name for vm in observed.owned}.difference(plan.victims)
-    # A surplus successor goes without any edit, also in the pass that renames its pool.
-    doubles = {vm.name for vm in observed.owned if guard_cost.places_of(vm) & staying}
+    deleted = set(plan.victims)
+    staying = (vm for vm in observed.owned if vm.name not in deleted)
+    taken = {name for vm in staying for name in guard_cost.places_of(vm)}
+    # Of two VMs in one place, one goes without any edit, also in the pass that renames its pool.
+    doubles = {vm.name for vm in observed.owned if guard_cost.places_of(vm) & taken}
     for step in plan.deletes:
         victims = {one.instance for one in step.victims}
         names = sorted(removed & (victims - doubles if step.reason is Reason.SCALE_IN else victims))
@@ -111,19 +119,14 @@ def _availability(
     """An edit leaves as many VMs that may serve as are desired, or as there were before."""
     if fleet.absent:
         return
-    adopted = _tagged(plan)
-    running = {
-        one.name
-        for one in observed.members
-        if (one.owned or one.name in adopted) and _is_on(one.instance, now)
-    } - no_loss
+    running = {one.name for one in observed.owned if _is_on(one.instance, now)} - no_loss
     edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
     victims = {one.instance for step in edits for one in step.victims}
     left = len(running - victims)
     needed = guard_cost.wanted(fleet, observed, plan)
     if len(fleet.pools) > 1 or any(step.reason is Reason.POOL_REMOVED for step in edits):
         # If one pool needs the room of another, one in twenty may be deleted early, besides a few that do not run.
-        growing = _growing_pools(fleet, observed, adopted)
+        growing = _growing_pools(fleet, observed)
         lacking = sum(
             _is_lacking(fleet, one, now) for one in observed.owned if one.pool not in growing
         )
@@ -134,12 +137,12 @@ def _availability(
         yield f"only {left} running VMs would be left; {fleet.count} are desired"
 
 
-def _growing_pools(fleet: Fleet, observed: Observed, tagged: Collection[str]) -> set[str]:
+def _growing_pools(fleet: Fleet, observed: Observed) -> set[str]:
     """Pools that surely lack VMs. If their new VMs do not run, the old ones must stay."""
-    present = Counter(one.pool or "" for one in observed.owned if one.name not in tagged)
+    present = Counter(one.pool or "" for one in observed.owned)
     known = {pool.name for pool in fleet.pools}
-    # VMs that get or lack a tag may belong to any pool.
-    others = len(tagged) + sum(number for name, number in present.items() if name not in known)
+    # VMs that lack a tag may belong to any pool.
+    others = sum(number for name, number in present.items() if name not in known)
     return {pool.name for pool in fleet.pools if present[pool.name] + others < pool.count}
 
 
@@ -153,8 +156,7 @@ def _replacements(
     """
     restarted = disruption.restarted_names(plan)
     taken = disruption.replaced_names(plan) | restarted
-    adopted = _tagged(plan)
-    members = [one for one in observed.members if one.owned or one.name in adopted] if taken else []
+    members = observed.owned if taken else ()
     running = {
         one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
     } - no_loss
@@ -227,14 +229,9 @@ def _numbers(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Ite
 
 def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
     # VMs of a removed pool count only if the plan assigns them to another one.
-    tagged = _tagged(plan)
     known = {pool.name for pool in fleet.pools}
-    outside = {
-        one.name
-        for one in observed.owned
-        if one.pool and one.pool not in known and one.name not in tagged
-    }
-    left = _size(observed, plan, now, without={*plan.victims, *outside})
+    outside = {one.name for one in observed.owned if one.pool and one.pool not in known}
+    left = _size(observed, now, without={*plan.victims, *outside})
     after = left + len(plan.creates)
     surge = disruption.allowed_surplus(fleet, observed).total()
     replaced = disruption.replaced_names(plan)
@@ -272,20 +269,9 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
         yield f"VMs would be created in pool {name}, which is not in the spec"
 
 
-def _size(observed: Observed, plan: Plan, now: datetime, without: Collection[str] = ()) -> int:
-    """Number of VMs that count towards the size of the fleet, including those that the plan adopts."""
-    adopted = _tagged(plan)
-    return sum(
-        (one.owned or one.name in adopted)
-        and one.name not in without
-        and _counts(one.instance, now)
-        for one in observed.members
-    )
-
-
-def _tagged(plan: Plan) -> set[str]:
-    """Return the VMs that a plan adopts, or assigns to another pool."""
-    return {step.instance for step in plan.steps if isinstance(step, Tag)}
+def _size(observed: Observed, now: datetime, without: Collection[str] = ()) -> int:
+    """Count the VMs that count towards the size of the fleet."""
+    return sum(one.name not in without and _counts(one.instance, now) for one in observed.managed)
 
 
 def _counts(found: Instance, now: datetime) -> bool:

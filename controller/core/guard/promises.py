@@ -35,8 +35,7 @@ def check(proposal: Proposal) -> Iterator[str]:
         return
     vms, pools = observed.owned, {pool.name for pool in fleet.pools}
     is_calm = all(vm.is_normal and (vm.pool or "") in pools for vm in vms)
-    is_adopting = any(step.reason is Reason.ADOPT for step in plan.steps)
-    if not is_calm or is_adopting or VACATED in observed.scale_set.tags:
+    if not is_calm or VACATED in observed.scale_set.tags:
         return
     if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
         records = disruption.read_records(observed).items()

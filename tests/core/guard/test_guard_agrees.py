@@ -14,7 +14,7 @@ from controller.core.model.metric_samples import MemberValue, Series
 from controller.core.model.observed import BackendPool, Member, Memory, Observed
 from controller.core.model.steps import Plan
 from controller.core.plan import plan
-from controller.spec.values import Drain, Fleet, Hold, Placement, ScaleIn
+from controller.spec.values import Drain, Fleet, Hold, Placement, Repair, ScaleIn
 from providers.base import Health, PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, a_fleet, a_member, a_pool, members_in, observed
 
@@ -109,3 +109,18 @@ def test_missing_power_state_in_another_domain() -> None:
     vms = [tagged(a_member(1, None, **unknown), place="0"), tagged(failed, place="1")]
     seen = observed(vms, placement=placement)
     assert accepted(a_fleet(2, placement=placement), seen).victims == (failed.name,)
+
+
+def test_substitute_for_a_vm_being_adopted() -> None:
+    """A VM of a failed zone gets a substitute in the pass that adopts it."""
+    broken = a_member(1, "1", health=Health.UNHEALTHY)
+    stranger = a_member(9, "1", owned=False, name="db1", tags={}, health=Health.UNHEALTHY)
+    substitute = tagged(a_member(6, "2"), **{"substitute-for": broken.name})
+    vms = [
+        broken,
+        replace(stranger, fingerprint=None),
+        *members_in({"2": 2, "3": 2}, first=2),
+        substitute,
+    ]
+    fleet = a_fleet(6, adopt=("db1",), repair=Repair(grace_minutes=10, grows=True))
+    assert [step.substitute_for for step in accepted(fleet, observed(vms)).creates] == ["db1"]
