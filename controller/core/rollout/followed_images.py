@@ -101,9 +101,15 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
     )
     if is_same and progress.good_image and (is_edited or not progress.image):
         return replace(progress, image=progress.good_image)
-    if progress.image or members.updated(context, pool, progress):
+    if progress.image:
         return progress
-    return replace(progress, image=_newest(context, pool))
+    if not (updated := members.updated(context, pool, progress)):
+        return replace(progress, image=_newest(context, pool))
+    # Without a record, the rollout of a later version may have been incomplete, or have failed.
+    shown = (member.instance.image_version or "" for member in updated)
+    valid = (version for version in shown if re.fullmatch(IMAGE_VERSION, version))
+    is_unrecorded = progress.state is State.IDLE
+    return replace(progress, image=min(valid, key=order, default="")) if is_unrecorded else progress
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:

@@ -168,3 +168,14 @@ def test_bad_version_makes_no_zone_suspect() -> None:
     web.edit(V2)
     web.converge(60)
     assert web.images == {V2: 4}
+
+
+def test_tags_lost_in_the_rollout() -> None:
+    """If the record is lost when most VMs have a new version, the others still get it."""
+    update = _following(minAgeDays=0) | {"maxSurge": 1}
+    web = RunningFleet(replicas=3, template=template("latest"), update=update)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images[V1] == 3)
+    web.write_tags({})
+    web.new_process()
+    web.until(lambda: web.images == {V1: 3}, 60)
