@@ -99,7 +99,9 @@ class GroundTruth:
         if own is None:
             return found
         named = own.tags.get(tags.POOL, "")
-        return [vm for vm in found if not is_left_behind(vm, named, version_of(own))]
+        lists = (part.sizes for spec in self.world.specs_of(ref) for part in spec.pools)
+        sizes = next((sizes for sizes in lists if any(own.size == size.name for size in sizes)), ())
+        return [vm for vm in found if not is_left_behind(vm, named, version_of(own), sizes)]
 
     def active_members(self, ref: ScaleSetRef) -> list[InstanceRecord]:
         """Return the managed VMs that are not being deleted."""

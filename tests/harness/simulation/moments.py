@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.steps import Create
     from controller.core.rollout.progress import Progress
-    from controller.spec.values import Fleet, Pool, Share
+    from controller.spec.values import Fleet, Pool, Share, SizeChoice
     from providers.base import Instance, InstanceRequest
     from providers.simulated.world.records import InstanceRecord
 
@@ -120,16 +120,20 @@ def pool_of(fleet: Fleet, vm: InstanceRecord) -> Pool | None:
     """Return the pool of a VM; None if the spec no longer has it."""
     name = first_name(vm.tags.get(tags.POOL, ""))
     found = next((pool for pool in fleet.pools if pool.name in {"", name, name + RENAMED}), None)
-    return None if found is None or is_left_behind(vm, found.name, version_in(found)) else found
+    if found and is_left_behind(vm, found.name, version_in(found), found.sizes):
+        return None
+    return found
 
 
-def is_left_behind(vm: InstanceRecord, pool: str, wanted: Version) -> bool:
+def is_left_behind(
+    vm: InstanceRecord, pool: str, wanted: Version, sizes: Iterable[SizeChoice]
+) -> bool:
     """Whether the pool of a VM has got another name, another template and another size, which makes it another pool."""
     if pool in {"", vm.tags.get(tags.POOL, pool)}:
         return False
     own = version_of(vm)
     has_template = (own.image, own.user_data) == (wanted.image, wanted.user_data)
-    return not has_template and own.has_scarce_size != wanted.has_scarce_size
+    return not has_template and all(vm.size != size.name for size in sizes)
 
 
 def domain_of(vm: InstanceRecord | InstanceRequest | Instance | Create) -> str:
