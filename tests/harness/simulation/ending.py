@@ -13,7 +13,7 @@ from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
-from tests.harness.simulation.moments import with_latest_image
+from tests.harness.simulation.moments import version_of, with_latest_image
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
@@ -109,7 +109,8 @@ class Ending:
         world = self._world
         fleet, now = world.spec_of(ref), world.checker.moment(ref)
         assert fleet is not None, world.desired[ref.name].text.decode()
-        state = (now.proven, now.drained, now.old_vms)
+        versions = {name: version_of(vm) for name, vm in now.vms.items() if name in now.proven}
+        state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
         return outcomes.situation(world, with_latest_image(fleet, world.events.latest_image), now)

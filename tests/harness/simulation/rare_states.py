@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _YEARS_SECONDS = 400 * 86_400.0
+_OWN_IMAGE = "providers/Microsoft.Compute/images/own"
 _OWN_VMS = "db"
 _UNLISTED = "NewlyInventedErrorOfAzure"
 _LOWEST_FOR_NIGHT = 3
@@ -170,6 +171,12 @@ class RareStates:
         self._own += 1
         name = f"{_OWN_VMS}{self._own}"
         self._join(ref, name, {})
+        if desired.traits.replaces_adopted and (vm := world.region.world.vms.member(ref, name)):
+            # Only what Azure shows is compared, so without an image it may be up to date.
+            storage = {"imageReference": {"id": f"{ref.resource_group_id}/{_OWN_IMAGE}"}}
+            world.region.world.store(
+                replace(vm, document={**vm.document, "storageProfile": storage})
+            )
         more = world.rng.randrange(2) if desired.replicas else 0
         world.checker.adopted.add(name)
         world.checker.by_people.add(name)
