@@ -165,4 +165,20 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     )
     # Without its substitutes, a fleet is what it was before.
     promises = None if only_substitutes else for_scale_in_of(context, counted)
-    return replace(open_ledger(context, (*counted, *replaced)), keepers=keepers, promises=promises)
+    ledger = open_ledger(context, (*counted, *replaced))
+    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _drained_for_now(context))
+    return replace(ledger, counts=counts, keepers=keepers, promises=promises)
+
+
+def _drained_for_now(context: PlanningContext) -> set[str]:
+    """Return the VMs that only the drain of other work keeps from serving.
+
+    They do not count, but the floor keeps them. It would once the drain is the scale-in's own, and the other work would begin again.
+    """
+    return {
+        name
+        for name, record in context.disruption_records.items()
+        if record.has_no_traffic and not (record.acted_at or record.stays_drained)
+        if not record.is_by_person and name not in context.unreached
+        if context.serving.get(name) is Answer.NO and context.health[name] is Answer.YES
+    }

@@ -58,6 +58,7 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
         name
         for name, record in records.items()
         if record.reason is Reason.SCALE_IN and context.blockers.may_delete(name)
+        if not record.stays_drained
     }
     ending = {name for name, record in records.items() if record.reason is Reason.DRAIN_ENDED}
     return chosen | ending if ending and (context.surplus() or context.by_phase.outside) else chosen
