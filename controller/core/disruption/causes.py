@@ -29,7 +29,7 @@ from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.disruptions import OPTIONAL
-from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
+from controller.core.model.reasons import PLANNED_RESTARTS, REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers, limits, suspension
 from controller.core.protection.creation_stop import incomplete_template
 from controller.core.rollout import advance, outage, sources
@@ -80,7 +80,6 @@ CAUSES = (
 """The most urgent first. Each reason also needs a letter in ``disruption_records``."""
 
 URGENCY = {cause.reason: rank for rank, cause in enumerate(CAUSES)}
-_PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
 _CAN_WAIT = frozenset({Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN})
 _UNSEEN = Blocked(
     Prevented.AVAILABILITY, "Azure shows no power state, so a person may have switched it off"
@@ -139,7 +138,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_in_progress = record is not None and record.is_in_progress(member.instance, context.now)
     # If an operation has broken a VM, its record is what stops the operation, so repair leaves it alone.
     is_requested = has_begun and was_sent and not is_repair
-    must_complete = reason in _PLANNED_RESTARTS or is_unhindered
+    must_complete = reason in PLANNED_RESTARTS or is_unhindered
     completes_request = is_requested and must_complete and not candidate.serves_again
     # A drain hook may make the probe fail, which is no reason to cut the drain short.
     yields_to_repair = member.name in hung_vms(context) and candidate.action is not Action.REPLACE
@@ -150,7 +149,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_marked = record is not None and record.reason is reason
     # Only its record tells a repair what it has tried. A planned restart would erase that, and then give way to it.
     erases_repair = (
-        reason in _PLANNED_RESTARTS and was_sent and record is not None and record.reason in REPAIRS
+        reason in PLANNED_RESTARTS and was_sent and record is not None and record.reason in REPAIRS
     )
 
     criteria = (
@@ -192,7 +191,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         )
     if context.observed.costs and one.action is Action.REPLACE:
         one = _within_cost(context, one)
-    elif context.observed.costs and one.reason in _PLANNED_RESTARTS:
+    elif context.observed.costs and one.reason in PLANNED_RESTARTS:
         one = _with_room_for_substitute(context, one)
     is_for_one_vm = one.reason is Reason.ASKED or one.reason in REPAIRS
     one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=is_for_one_vm)
@@ -210,14 +209,14 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
 
 def _incomplete(context: PlanningContext, one: Candidate) -> Blocked | None:
     """Return that work needs a new VM, for which the template lacks something."""
-    needs_helper = one.reason in _PLANNED_RESTARTS and restarts_with_substitute(context.fleet)
+    needs_helper = one.reason in PLANNED_RESTARTS and restarts_with_substitute(context.fleet)
     needs_vm = one.action is Action.REPLACE or needs_helper
     return incomplete_template(context.pools[one.member.name]) if needs_vm else None
 
 
 def _lacking_helper(context: PlanningContext, one: Candidate) -> Blocked | None:
     """Return why a planned restart gets no helper VM, if the pool cannot do without one."""
-    if one.reason not in _PLANNED_RESTARTS or not restarts_with_substitute(context.fleet):
+    if one.reason not in PLANNED_RESTARTS or not restarts_with_substitute(context.fleet):
         return None
     pool = context.pools[one.member.name]
     is_strict = context.fleet.update.max_unavailable is not None
@@ -255,7 +254,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
     is_left_alone = not is_asked and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
-    if one.action is Action.REPLACE or one.reason in _PLANNED_RESTARTS:
+    if one.action is Action.REPLACE or one.reason in PLANNED_RESTARTS:
         suspended = (
             suspension.block(context.fleet, process, context.now)
             for process in (Process.CREATE, Process.DELETE)
@@ -267,7 +266,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
 
 def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:
     """Return that Azure has refused the request. If it is the same for all VMs, no other is taken out of service for it."""
-    is_for_all = one.reason in _PLANNED_RESTARTS or one.action is Action.UPDATE
+    is_for_all = one.reason in PLANNED_RESTARTS or one.action is Action.UPDATE
     needs_permission = one.action is Action.UPDATE or one.reason in REPAIRS
     for failure in context.memory.failed_requests:
         applies = failure.is_forbidden if needs_permission else failure.is_refusal

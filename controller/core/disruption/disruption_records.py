@@ -86,6 +86,7 @@ class DisruptionRecord:
         waits: It is only requested.
         action: What is done.
         sent: How many requests of a change in place were accepted. For a drain alone, 1 when its hooks have ended it.
+            For an operation or maintenance, 1 if the VM was down before.
         drained_at: When its drain began.
         postponed: By how many minutes that is later than first recorded, because the hooks could not be called in time.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.

@@ -42,7 +42,8 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
             member, Reason.MAINTENANCE, why, Action.PERFORM_MAINTENANCE, is_scheduled=True
         )
         if record is None or record.acted_at is None:
-            if offered and not is_irreplaceable(context, member):
+            is_passed_over = off_after_failure(context, member) or is_irreplaceable(context, member)
+            if offered and not is_passed_over:
                 yield unless_voter_missing(context, unless_broken(context, found))
         elif running := unfinished(context, found, record):
             yield running
@@ -53,6 +54,13 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
                 until=record.acted_at + _AGAIN_AFTER,
             )
             yield replace(found, serves_again=True).hindered(again, Effect.RESTS)
+
+
+def off_after_failure(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a VM has not started, so that Azure would refuse to restart, maintain or patch it."""
+    if context.availability[member.name].phase is not Phase.FAILED:
+        return None
+    return Blocked(Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name)
 
 
 def is_irreplaceable(context: PlanningContext, member: Member) -> bool:
@@ -100,9 +108,11 @@ def failed_patches(
 
 
 def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether the action of a record is in progress, or its VM has not served since."""
+    """Whether the action of a record is in progress, or may have broken its VM."""
     if record.is_in_progress(member.instance, context.now):
         return True
+    if record.sent:
+        return False  # It was down before.
     # What extensions, hooks and metrics say has nothing to do with the action, or may need the end of its drain.
     found = context.availability[member.name]
     is_own_state = found.source in {AvailabilitySource.AZURE, AvailabilitySource.HEALTH}

@@ -19,14 +19,13 @@ from controller.core.disruption.operations_record import (
     read_operations,
     tag_value,
 )
-from controller.core.disruption.order import has_several_places
+from controller.core.disruption.order import has_several_places, needs_turn
 from controller.core.lifecycle import tag_copies
-from controller.core.model.availability import Answer, Phase, classify
+from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import NEEDS
 from controller.core.protection import disruption_blockers
-from controller.core.rollout.members import may_have_broken_template
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -76,22 +75,18 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         found = maintenance.unless_voter_missing(context, found)
         has_begun = found.has_begun(present_records(context).get(member.name))
         obstacle = _obstacle(context, member, operation.action)
-        has_place = remaining_budget > 0 or _is_awaited(context, member)
+        takes_turn = needs_turn(context, member)
+        has_place = remaining_budget > 0 or not takes_turn
         if obstacle:
             found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
         elif not has_begun and hindered > MAX_PASSED:
             found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
         elif not has_begun and (not has_place or member.name in beyond):
             found = found.hindered(_LATER, Effect.DELAYS)
-        remaining_budget -= obstacle is None and (has_begun or member.name not in beyond)
+        is_in_line = obstacle is None and (has_begun or member.name not in beyond)
+        remaining_budget -= is_in_line and (takes_turn or has_begun)
         hindered += obstacle is not None
         yield found
-
-
-def _is_awaited(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM is down and so young that the others wait for it to serve. It must not wait for its turn then."""
-    is_down = context.health.get(member.name) is Answer.NO
-    return is_down and may_have_broken_template(member, context.now)
 
 
 def _in_turn(context: PlanningContext) -> Sequence[tuple[Member, FleetOperation]]:
@@ -165,10 +160,8 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
     ) or disruption_blockers.switched_off(context, member)
     record = context.disruption_records.get(member.name)
     phase = classify(member.instance, context.now)
-    if found or phase is Phase.FAILED:
-        return found or Blocked(
-            Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name
-        )
+    if found := found or maintenance.off_after_failure(context, member):
+        return found
     if maintenance.is_irreplaceable(context, member):
         return _ONLY_VM
     is_busy = record is not None and record.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}

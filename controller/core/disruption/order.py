@@ -14,13 +14,20 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.spec.values import Fleet
 
-_STATE_RANK = {Answer.NO: 0, Answer.UNKNOWN: 1, Answer.YES: 2}
+_STATE_RANK = {Answer.NO: 0, Answer.UNKNOWN: 2, Answer.YES: 3}
+_UNREACHED_RANK = 1
 
 
 def state_rank(context: PlanningContext, member: Member) -> int:
     """Rank a VM by whether it serves: the less the fleet would miss it, the lower."""
     rank = _STATE_RANK[context.health[member.name]]
-    return min(rank, _STATE_RANK[Answer.UNKNOWN]) if member.name in context.unreached else rank
+    return min(rank, _UNREACHED_RANK) if member.name in context.unreached else rank
+
+
+def needs_turn(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM serves, or is about to. Any other one waits in no queue, because those before it may be waiting for it."""
+    found = context.availability[member.name]
+    return found.is_available or found.is_starting
 
 
 def has_several_places(fleet: Fleet) -> bool:

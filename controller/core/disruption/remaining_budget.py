@@ -50,6 +50,7 @@ _FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
 _STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
 _SURPLUS_FIRST = Blocked(Prevented.BUDGET, "a surplus VM is deleted first, to keep the spread")
 _NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
+NO_SURGE = Blocked(Prevented.BUDGET, "other pools have all additional VMs that are allowed")
 NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 
 
@@ -186,8 +187,9 @@ class RemainingBudget:
             left = self._left + self._closed
             return None if left[pool] and left[None] else _FULL
         places = self._places(one, work)
-        lacks_surge = not self._is_down(one) and self._lacks_surge(one, pool)
-        return _FULL if lacks_surge or min(places[pool], places[None]) <= 0 else None
+        if not self._is_down(one) and self._lacks_surge(one, pool):
+            return NO_SURGE
+        return _FULL if min(places[pool], places[None]) <= 0 else None
 
     def _lacks_surge(self, one: Candidate, pool: str) -> bool:
         """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""

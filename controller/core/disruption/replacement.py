@@ -21,7 +21,7 @@ from controller.core.gate.proposal import Kind, Proposal
 from controller.core.gate.work import ledger_for_work, missing_early
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason
 from controller.core.stateful.names import slot_words
 from controller.spec.values import Action
 
@@ -127,6 +127,9 @@ class _Advancer:
 
     def _drain_and_act(self, work: Work) -> None:
         context, one, record, outcomes = self._context, work.candidate, work.record, self._outcomes
+        if one.reason in PLANNED_RESTARTS and not record.has_no_traffic:
+            # Later it is not known any more: the drain alone may make the probe fail.
+            record = replace(record, sent=int(context.availability[one.member.name].is_unavailable))
         is_drained = record.action is Action.DRAIN or (
             record.action is not Action.START and drain.is_needed(context, one.member)
         )

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.model import tags
-from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.protection.locks import describe_scope, scale_set_deletion_lock
 from controller.spec.values import Action
 
@@ -98,6 +98,5 @@ def needs_substitute(context: PlanningContext, reason: Reason | None, action: Ac
     """
     if action is Action.REPLACE:
         return reason in REPLACEMENTS
-    is_planned = reason in {Reason.OPERATION, Reason.MAINTENANCE}
-    is_wanted = is_planned and restarts_with_substitute(context.fleet)
+    is_wanted = reason in PLANNED_RESTARTS and restarts_with_substitute(context.fleet)
     return is_wanted and helper_obstacle(context) is None

@@ -7,10 +7,12 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import marking, promised_places
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
+from controller.core.disruption.remaining_budget import NO_SURGE
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -139,24 +141,42 @@ def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str
     has_record = member.name in context.disruption_records
     if not has_record and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
+    # The work that has the surge must not wait for a VM whose own work waits for it.
+    if member.name in _waiting_for_surge(context):
+        return not _may_recover(context, member)
     if (
         candidate
         and _is_next(context, candidate)
         and not _is_held_up(context, candidate, uncreated)
     ):
         return False
+    return _stays_down(context, member, candidate)
+
+
+def _stays_down(context: PlanningContext, member: Member, candidate: Candidate | None) -> bool:
+    """Whether a VM on which no work is coming is taken to be missing for good."""
     # Before the rules for new VMs: a person may stop one of any age.
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     is_outage = limits.is_meltdown(context.fleet, context.by_phase)
     if is_outage or _is_unproven(context, member, candidate):
         return False
+    return not (_may_recover(context, member) or depends_on_unknown_power(member.instance))
+
+
+@once_per_context
+def _waiting_for_surge(context: PlanningContext) -> set[str]:
+    pending = marking.select(context).pending
+    return {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
+
+
+def _may_recover(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM still has time to become available by itself."""
     found = context.availability[member.name]
     may_come_up = found.phase in {Phase.CREATING, Phase.RUNNING} and not found.is_overdue(
         context.now
     )
-    is_in_grace = context.now < context.since(member) + grace_period(context.fleet)
-    return not (may_come_up or is_in_grace or depends_on_unknown_power(member.instance))
+    return may_come_up or context.now < context.since(member) + grace_period(context.fleet)
 
 
 def _is_held_up(context: PlanningContext, candidate: Candidate, uncreated: Counter[str]) -> bool:

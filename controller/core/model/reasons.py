@@ -102,6 +102,9 @@ REPLACEMENTS = frozenset(
 REPAIRS = frozenset({Reason.UNHEALTHY, Reason.STOPPED})
 """Reasons for work on a VM that did not serve before."""
 
+PLANNED_RESTARTS = frozenset({Reason.OPERATION, Reason.MAINTENANCE})
+"""Reasons for one action on many VMs, which stay."""
+
 
 class Prevented(StrEnum):
     """Why a wanted change is not in the plan."""

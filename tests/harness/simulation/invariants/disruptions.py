@@ -203,16 +203,25 @@ def _is_substitute(moment: Moment, name: str) -> bool:
 
 
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
-    """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a successor and is whole without it."""
+    """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a substitute and is whole without it.
+
+    If that pool has the fleet's whole surge, the others also lack their VMs that do not serve: they can get no successor meanwhile.
+    """
     own = one.others(one.pool, lambda at: at.serving)
     if pool is not None or len(own) < one.pool.replicas:
         return 0
-    if not any(_is_substitute(at, name) for at in one.moments for name in own):
-        return 0
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
+    if not any(had[name].tags.get(tags.REPLACES) in had for name in own & had.keys()):
+        return 0
+    limits = limits_of(one.fleet, None)
+    if not limits.missing and len(had) >= limits.wanted + limits.surge:
+        had = {
+            name: vm for name, vm in had.items() if all(name in at.serving for at in one.moments)
+        }
     return sum(
         max(0, other.replicas - sum(pool_of(one.fleet, vm) is other for vm in had.values()))
         for other in one.fleet.pools
+        if other is not one.pool
     )
 
 

@@ -1,0 +1,110 @@
+"""No work waits for other work that waits for it, and no two kinds of work undo each other."""
+
+from __future__ import annotations
+
+import pytest
+
+from controller.core.model import tags
+from controller.spec.values import Action
+from providers.base import Health, PowerOperation
+from providers.simulated.world.scenario import CapacityLimit, Cure
+from tests.harness.running_fleet import RunningFleet, pools, quick, vm
+from tests.harness.slot_fleet import SlotFleet
+from tests.harness.tangled_fleet import TangledFleet, set_health
+from tests.harness.thorough import one_in
+
+pytestmark = pytest.mark.slow
+
+RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
+NO_SURGE = quick(maxSurge=0, maxUnavailable=1)
+DRAIN = {"timeoutMinutes": 1}
+A_DAY = 25 * 60
+
+
+@pytest.mark.parametrize("seed", one_in(100, range(500)))
+def test_tangled_work_ends(seed: int) -> None:
+    """Any work among any obstacles ends or stalls without a deadlock, and ends when the obstacles are removed."""
+    tangled = TangledFleet(seed)
+    assert next(tangled.faults(), None) is None, "\n".join(tangled.story)
+
+
+@pytest.mark.parametrize("age", [0, A_DAY], ids=["young", "old"])
+def test_down_vm_needs_no_turn(age: int) -> None:
+    """An unhealthy VM gets an operation first, because the VM whose turn it is waits for it."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(age)
+    web.region.make_unhealthy(vm(3), cured_by=Cure.RESTART)
+    web.edit(operations=[RESTART])
+    web.converge(60)
+    assert web.names("restart") == [vm(3), vm(1), vm(2)]
+
+
+def test_silent_vm_needs_no_turn() -> None:
+    """A VM without a health report gets an operation first, and the operation stops there if none comes."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(30)
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.stalled, 40)
+    assert (web.names("restart"), web.stalled) == ([vm(3)], "NotServing")
+
+
+def test_dead_vm_stops_no_operation() -> None:
+    """A VM that was down before an operation says nothing about it, so the others get it too."""
+    web = RunningFleet(replicas=2, drain=DRAIN)
+    web.missing = 1
+    web.region.make_unhealthy(vm(1))
+    web.skip(A_DAY)
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.names("restart") == [vm(1), vm(2)], 60)
+
+
+def test_failed_start_gets_no_maintenance() -> None:
+    """Maintenance passes over a VM that Azure could not start, and does not hide that it needs a person."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(A_DAY)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.skip(5)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.by_hand(vm(1), PowerOperation.START)
+    web.skip(5)
+    web.region.offer_maintenance(vm(1))
+    web.run(2)
+    assert (web.disruption_records, web.stalled) == ({}, "InstancesFailed")
+
+
+def test_surge_passes_to_a_silent_vm() -> None:
+    """A VM whose successor serves does not wait for a silent VM of another pool that needs the surge for its own."""
+    web = RunningFleet(**pools(front=2, back=2), update=quick(maxSurge=1))
+    web.missing = 1
+    by_pool = {found.tags[tags.POOL]: name for name, found in web.vms.items()}
+    web.skip(30)
+    web.ask(by_pool["front"])
+    web.until(lambda: web.sent("create"))
+    set_health(web, by_pool["back"], Health.UNKNOWN)
+    web.ask(by_pool["back"])
+    web.converge(60)
+    assert web.names("delete") == [by_pool["front"], by_pool["back"]]
+
+
+def test_scale_in_undoes_no_restart() -> None:
+    """A scale-in that the floor stops does not take over the drain of a restart, only to undo it."""
+    web = SlotFleet(drain=DRAIN)
+    web.skip(30)
+    set_health(web, web.slots["1"].name, Health.UNKNOWN)
+    surplus = web.slots["3"].name
+    web.edit(replicas=2)
+    web.ask(surplus, action=Action.RESTART)
+    web.run(15)
+    assert web.kinds(surplus) == ["drain", "restart", "restore"]
+
+
+def test_scale_in_takes_a_drained_vm() -> None:
+    """A VM that a person has drained stands in for no silent one, so a scale-in deletes it."""
+    web = RunningFleet(update=NO_SURGE, drain=DRAIN)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(5)
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.edit(replicas=2)
+    web.run(8)
+    assert web.names("delete") == [vm(1)]
