@@ -116,7 +116,9 @@ def _within_step(
     others = [one for one in old if one.name not in skipped]
 
     def rank(one: Member) -> tuple[bool, ...]:
-        is_down = _is_long_unhealthy(context, one) or one.name in context.unreached
+        # The marked VM may be waiting for one that does not come back by itself.
+        is_silent = context.availability[one.name].is_overdue(context.now)
+        is_down = _is_long_unhealthy(context, one) or is_silent or one.name in context.unreached
         is_kept = promised_places.obstacle(context, one, Reason.DRIFTED) is not None
         return not changing.get(one.name), not is_down, is_kept, one.name not in changing
 

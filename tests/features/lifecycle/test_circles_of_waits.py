@@ -8,7 +8,7 @@ from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
 from providers.simulated.world.scenario import CapacityLimit, Cure
-from tests.harness.running_fleet import RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import TangledFleet, set_health
 from tests.harness.thorough import one_in
@@ -47,6 +47,18 @@ def test_silent_vm_needs_no_turn() -> None:
     web.edit(operations=[RESTART])
     web.until(lambda: web.stalled, 40)
     assert (web.names("restart"), web.stalled) == ([vm(3)], "NotServing")
+
+
+def test_silent_vm_takes_the_step() -> None:
+    """A VM that stays without a health report takes the step of a rollout from a marked one that waits for it."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(30)
+    web.edit(NEW)
+    web.until(lambda: web.disruption_records)
+    silent = min(web.vms.keys() - web.disruption_records.keys())
+    set_health(web, silent, Health.UNKNOWN)
+    web.until(lambda: web.sent("delete"), 30)
+    assert web.names("delete") == [silent]
 
 
 def test_dead_vm_stops_no_operation() -> None:
