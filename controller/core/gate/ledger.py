@@ -12,7 +12,7 @@ from controller.core.gate.kept_promises import KeptPromises, for_scale_in_of
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import REPAIRS
+from controller.core.model.reasons import REPAIRS, Reason
 from controller.core.scaling import last_proven, substitutes
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from controller.core.gate.proposal import Proposal
     from controller.core.gate.quorum import VotingGroup
     from controller.core.model.observed import Member
-    from controller.core.model.reasons import Blocked, Reason
+    from controller.core.model.reasons import Blocked
     from controller.core.scaling.victims import DeletionGuard
 
 
@@ -118,7 +118,9 @@ class Ledger:
         """Whether other work has to wait for this one: it takes a voter, or a VM that served before its drain."""
         name = proposal.member.name
         record = self.context.disruption_records.get(name)
-        if not (record and proposal.kind & WORK) or is_overdue(self.context, record):
+        # The drain before an eviction is not refused, but it occupies its zone like any other.
+        is_work = proposal.kind & WORK or proposal.reason is Reason.EVICTION_NOTICE
+        if not (record and is_work) or is_overdue(self.context, record):
             return False
         # A drain may make the probe fail.
         has_served = self.counts.serving.get(name) is not Answer.NO or (
