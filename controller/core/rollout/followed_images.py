@@ -292,3 +292,13 @@ def next_versions(
         young = (one for one in found if one.result is Result.SEEN and one.at + age > context.now)
         if first := min(young, key=lambda one: one.at, default=None):
             yield pool, first.version, first.at + age
+
+
+def paused_versions(
+    context: PlanningContext, progress: Mapping[str, Progress]
+) -> Iterator[tuple[Pool, str]]:
+    """Yield for each pool the version that is due, but whose rollout a pause keeps from beginning."""
+    for pool in _pools(context) if progress else ():
+        own = progress[pool.name]
+        if own.pause and own.image and (version := _due(context, pool, own.image)):
+            yield pool, version

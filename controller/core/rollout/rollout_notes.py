@@ -150,6 +150,9 @@ def image_notes(context: PlanningContext) -> Iterator[str]:
     for pool in followed_images.unread_pools(context):
         where = f" of pool {pool.name}" if pool.name else ""
         yield f"the versions of the image{where} could not be read, so no new one is rolled out"
+    for pool, version in followed_images.paused_versions(context, advance.advance(context)):
+        where = f" of pool {pool.name}" if pool.name else ""
+        yield f"version {version} of the image{where} waits for {suggest('rollout resume', context.fleet.title)}"
     for pool, version, due in followed_images.next_versions(context, advance.advance(context)):
         where, end = f" of pool {pool.name}" if pool.name else "", time_of_day(due, context.now)
         yield f"version {version} of the image{where} is younger than update.image.minAgeDays until {end}"

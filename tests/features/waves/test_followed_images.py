@@ -179,3 +179,13 @@ def test_tags_lost_in_the_rollout() -> None:
     web.write_tags({})
     web.new_process()
     web.until(lambda: web.images == {V1: 3}, 60)
+
+
+def test_pause_holds_a_version() -> None:
+    """A version is not rolled out while rollouts are paused, and a note says so."""
+    web, _ = _web(minAgeDays=0)
+    web.command("pause")
+    web.region.publish_image(V1)
+    web.run(2)
+    assert not web.requests
+    assert f"version {V1} of the image waits for `evenkeel rollout resume web`" in web.said
