@@ -10,6 +10,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
+from controller.core.rollout.progress import Pause, State
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
@@ -90,7 +91,8 @@ class Ending:
             found: dict[str, str | None] = {}
             for it in situations:
                 world.report_all("I38", outcomes.few_creations(it, self.began))
-                holds_wave = any(found.values()) or situations[0].wakes_by_itself
+                is_paused = any(one.pause for one in situations[0].now.progress.values())
+                holds_wave = any(found.values()) or is_paused or situations[0].wakes_by_itself
                 found[it.fleet.ref.name] = self._obstacle(it, earlier=holds_wave)
             if None not in found.values():
                 for it in situations:
@@ -113,7 +115,11 @@ class Ending:
         state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        return outcomes.situation(world, with_latest_image(fleet, world.events.latest_image), now)
+        # A pause keeps the rollout of a new version from beginning, as ``minAgeDays`` does.
+        ended = (one for one in now.progress.values() if one.state in {State.IDLE, State.DONE})
+        held = next((one.image for one in ended if one.pause is Pause.ASKED), "")
+        fleet = with_latest_image(fleet, held or world.events.latest_image)
+        return outcomes.situation(world, fleet, now)
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or sleeps until a known time."""

@@ -304,7 +304,12 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
 def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceRecord]:
     """Return the other VMs that were serving and are out of service for work that counts against the budget."""
     found = []
+    passes_jobs = one.is_preempted(truth) and one.fleet.scale_in.idle_metric
     for name, vm in one.moments[-1].vms.items():
+        record = one.moments[0].disruption_records.get(name)
+        # An eviction does not wait for the last job of another VM: docs/reference/spot-notices.md.
+        if passes_jobs and record and record.acted_at is None and record.reason != one.reason:
+            continue
         is_out = name in one.taken or all(
             name in moment.drained or truth.is_operated(moment.vms.get(name, vm))
             for moment in one.moments
