@@ -151,11 +151,7 @@ def all_members_present(fleet: Fleet, observed: Observed) -> bool:
     if len(observed.members) < serials.floor - 1:
         return False
     names, prefix = _present(observed), fleet.vm_prefix.lower()
-    # The usual case.
-    if names.issuperset([prefix + end for end in _name_ends(serials.floor)]):
-        return True
-    found = {parts[1] for name in names if (parts := _split(prefix, f"{name}-")) is not None}
-    return sum(1 <= serial < serials.floor for serial in found) == serials.floor - 1
+    return names.issuperset([prefix + end for end in _name_ends(serials.floor)])
 
 
 @lru_cache(maxsize=16)

@@ -72,6 +72,21 @@ def test_short_searches_double_no_vms(kept: int, found: int) -> None:
     assert (report.plan.creates, report.plan.deletes) == ((), ())
 
 
+def test_copy_hides_no_missing_vm() -> None:
+    """A list that lacks a VM is not taken for complete because it has another one whose name begins the same."""
+    provider = converged_provider(web(2))
+
+    def alter(snapshot: ScaleSetSnapshot, named: bool) -> ScaleSetSnapshot:
+        if named:
+            return snapshot
+        first, second = snapshot.instances
+        return replace(snapshot, instances=(first, replace(second, name=f"{second.name}-copy")))
+
+    report = run(run_pass(web(2), AlteredProvider(provider, alter), provider.region.clock))
+    assert report.plan is not None
+    assert report.plan.creates == ()
+
+
 def test_renamed_fleets_are_complete() -> None:
     """VMs of a renamed fleet keep their names and resources, so a search that shows none of its new name is complete."""
     provider = converged_provider(web(6))
