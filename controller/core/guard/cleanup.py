@@ -43,7 +43,7 @@ def check(proposal: Proposal) -> Iterator[str]:
         # Removing a mark can only keep a resource.
         if not (step.marks and step.unmarks):
             yield from _resource(fleet, observed, step, now)
-    yield from _limits(fleet, observed, plan, now)
+    yield from _limits(fleet, proposal.for_members.observed, plan, now)
 
 
 def _resource(fleet: Fleet, observed: Observed, step: Sweep, now: datetime) -> Iterator[str]:
@@ -116,14 +116,15 @@ def _limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iter
     if not deleted:
         return
     overridden = {one.guard for one in fleet.limits.overrides if one.until > now}
-    phases = [classify(member.instance, now) for member in observed.owned]
-    live = sum(phase is not Phase.DELETING for phase in phases)
+    live = sum(classify(vm.instance, now) is not Phase.DELETING for vm in observed.owned)
     inferred = deleted + sum(len(step.victims) for step in plan.deletes if step.inferred)
     cap = fleet.limits.max_delete
     cap = max(1, live // 10) if cap is None else cap
     if inferred > cap and "maxDelete" not in overridden:
         yield f"{inferred} VMs and orphaned resources would be deleted automatically; the limit is {cap}"
-    unhealthy = sum(phase in UNHEALTHY_PHASES for phase in phases)
+    pools = {None, *(pool.name for pool in fleet.pools)}
+    wanted = (vm for vm in observed.owned if vm.pool in pools)
+    unhealthy = sum(classify(vm.instance, now) in UNHEALTHY_PHASES for vm in wanted)
     tolerated = fleet.limits.unhealthy_percent * live + 99
     if unhealthy * 100 > tolerated and "meltdown" not in overridden:
         yield f"orphaned resources would be deleted while {unhealthy} of {live} VMs are unhealthy"

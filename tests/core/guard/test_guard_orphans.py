@@ -212,6 +212,15 @@ def test_meltdown_can_be_overridden(guard_name: str, hours: int, refused: bool) 
     assert ("are unhealthy" in found) == refused
 
 
+def test_removed_pool_is_no_meltdown() -> None:
+    """The planner's deletion of an orphaned resource passes although the VMs of a removed pool are unhealthy."""
+    unhealthy = members_in({"1": 6}, first=5, health=Health.UNHEALTHY, size="Standard_E4s_v5")
+    removed = [replace(vm, pool="former", fingerprint="other") for vm in unhealthy]
+    seen, fleet = observed_with(an_orphan(NIC, 600), members=removed), cleaning_fleet()
+    made = planned(seen, fleet)
+    assert (len(made.sweeps), guard.check(fleet, seen, made, NOW)) == (1, ())
+
+
 def test_unhealthy_fleet_keeps_orphans() -> None:
     """No orphaned resource is deleted while the whole fleet is unhealthy."""
     one = an_orphan(NIC, 600)
