@@ -22,6 +22,7 @@ from controller.core.gate.work import ledger_for_work, missing_early
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason
+from controller.core.protection import limits
 from controller.core.stateful.names import slot_words
 from controller.spec.values import Action
 
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.work import Work
+    from controller.core.model.observed import Member
 
 
 def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
@@ -47,6 +49,12 @@ def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
     for work in works:
         advancer.advance(work)
     advancer.gate.delete(advancer.deletions)
+
+
+def _is_down_by_itself(context: PlanningContext, member: Member) -> bool:
+    """Whether an operation may go on although this VM stays down. In a meltdown it would reach all VMs without any having survived it."""
+    is_down = context.availability[member.name].is_unavailable
+    return is_down and not limits.is_meltdown(context.fleet, context.by_phase)
 
 
 class _Advancer:
@@ -129,7 +137,7 @@ class _Advancer:
         context, one, record, outcomes = self._context, work.candidate, work.record, self._outcomes
         if one.reason in PLANNED_RESTARTS and not record.has_no_traffic:
             # Later it is not known any more: the drain alone may make the probe fail.
-            record = replace(record, sent=int(context.availability[one.member.name].is_unavailable))
+            record = replace(record, sent=int(_is_down_by_itself(context, one.member)))
         is_drained = record.action is Action.DRAIN or (
             record.action is not Action.START and drain.is_needed(context, one.member)
         )

@@ -61,6 +61,16 @@ def test_silent_vm_takes_the_step() -> None:
     assert web.names("delete") == [silent]
 
 
+def test_operation_stops_in_a_meltdown() -> None:
+    """While all voters fail their probe, an operation stops at the first, because nothing shows that a VM survives it."""
+    web = RunningFleet(quorum={})
+    for name in web.vms:
+        web.region.make_unhealthy(name)
+    web.edit(operations=[RESTART])
+    web.run(20)
+    assert len(web.sent("restart")) == 1
+
+
 def test_dead_vm_stops_no_operation() -> None:
     """A VM that was down before an operation says nothing about it, so the others get it too."""
     web = RunningFleet(replicas=2, drain=DRAIN)
