@@ -227,7 +227,9 @@ class InvariantChecker(GroundTruth):
             serving.enough_keep_serving(self, change)
             # A request that arrives after others have deleted everything deletes nothing.
             deleted = {one.name.lower() for one in before} & {one.lower() for one in change.names}
-            self.deleted_by |= dict.fromkeys(deleted, process.name)
+            # In a new scale set it can hit a VM that has the same name, which is then requested again.
+            meant = {one.name.lower() for one in before if one.created_at <= change.fenced_at}
+            self.deleted_by |= dict.fromkeys(deleted & meant, process.name)
             if process.dead:
                 self.deleted_after_crash |= deleted
         if change.verb == "deleteGroup":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from math import inf
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -319,6 +320,10 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
             and (name in moment.proven or truth.is_operated(moment.vms.get(name, vm)))
             for moment in one.moments
         )
+        # An eviction does not wait for a drain that has begun, nor does it undo one.
+        began_later = truth.drains_begun.get(name, 0) > truth.drains_begun.get(one.vm.name, inf)
+        if began_later and (name, NoticeType.PREEMPT) in truth.world.notices.sent:
+            continue
         if name != one.vm.name and name in truth.disrupted and is_out and is_working:
             found.append(vm)
     return found
