@@ -10,6 +10,7 @@ from controller.core.disruption import disruption_records
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles
+from controller.core.model.manager import MAX_CLOCK_SKEW
 from controller.core.model.serials import member_name
 from controller.core.model.tags import ROLE
 from controller.core.placement.network_preflight import backend_pools_in
@@ -18,7 +19,6 @@ from controller.core.rollout.member_tags import differing_tags
 from controller.core.rollout.progress import State, key_of_pool, read_progress
 from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
-from providers.clock_skew import TOLERATED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -93,7 +93,7 @@ def is_store_due(observed: Observed, memory: Memory) -> bool:
     is_recent = abs(observed.observed_at - memory.versions_read_at) < STORE_RETRY_INTERVAL
     # Another process may have created a VM since, from an edit that this one has never seen.
     has_new_vm = any(
-        member.instance.created_at + TOLERATED > memory.versions_read_at
+        member.instance.created_at + MAX_CLOCK_SKEW > memory.versions_read_at
         for member in versions.not_set_up(observed)
         if member.instance.created_at
         if versions.find_template(memory.versions, member.fingerprint) is None
