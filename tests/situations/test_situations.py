@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -17,7 +18,6 @@ import pytest
 
 from tests.harness.preloaded_program import program_directory
 from tests.harness.source_files import ROOT
-from tests.harness.thorough import THOROUGH
 
 HERE = Path(__file__).parent
 CASES = sorted(file.parent for file in HERE.glob("*/case.toml"))
@@ -26,14 +26,9 @@ LIMIT_SECONDS = 120
 PORTS = ("PORT1", "PORT2", "PORT3", "PORT4")
 
 
-def cases() -> list[object]:
-    """Return the situations of this run. Long ones run only in a thorough run."""
-    found = []
-    for folder in CASES:
-        case = tomllib.loads((folder / "case.toml").read_text(encoding="utf-8"))
-        if THOROUGH or not case.get("thorough"):
-            found.append(pytest.param(folder, case, id=folder.name))
-    return found
+def case_of(folder: Path) -> dict[str, object]:
+    """Read the commands and expectations of a situation."""
+    return tomllib.loads((folder / "case.toml").read_text(encoding="utf-8"))
 
 
 def environment(home: Path) -> dict[str, str]:
@@ -75,46 +70,55 @@ def ports() -> Iterator[dict[str, str]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("folder", "case"), cases())
-def test_situation(
-    folder: Path, case: dict[str, object], tmp_path: Path, ports: dict[str, str]
-) -> None:
+@pytest.mark.parametrize("folder", CASES, ids=lambda folder: folder.name)
+def test_situation(folder: Path, tmp_path: Path, ports: dict[str, str]) -> None:
     """The commands of a situation show what a user expects."""
+    case = case_of(folder)
     shutil.copytree(folder, tmp_path / "work", symlinks=True)
     (tmp_path / "work" / "case.toml").unlink()
     variables = environment(tmp_path) | ports
     needs = str(case.get("needs", "sh"))
     if shutil.which(needs, path=variables["PATH"]) is None:
         pytest.skip(f"situations that need {needs} were left out: it is not installed")
-    done = subprocess.run(  # noqa: S603 -- the project's own cases
-        ["/bin/bash", "-c", str(case["run"])],
-        cwd=tmp_path / "work",
-        env=variables,
-        capture_output=True,
-        timeout=LIMIT_SECONDS,
-        stdin=subprocess.DEVNULL,
-        check=False,
-    )
-    output = (done.stdout + done.stderr).decode("utf-8", "replace")
+    status, output = run(str(case["run"]), tmp_path, variables)
     print(case["why"], output, sep="\n\n")
     assert "Traceback (most recent call last)" not in output
     assert "internal error" not in output.lower()
     assert "gave up waiting" not in output
-    assert done.returncode == case.get("exit", done.returncode)
+    assert status == case.get("exit", status)
     assert unmet(case, output) == []
 
 
+def run(commands: str, home: Path, variables: dict[str, str]) -> tuple[int, str]:
+    """Return the exit status and output of commands. Servers that they leave behind are ended."""
+    with subprocess.Popen(  # noqa: S603 -- the project's own cases
+        ["/bin/bash", "-c", commands],
+        cwd=home / "work",
+        env=variables,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        process_group=0,
+    ) as shell:
+        try:
+            output = b"".join(shell.communicate(timeout=LIMIT_SECONDS))
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+    return shell.returncode, output.decode("utf-8", "replace")
+
+
 def test_no_fixed_ports_or_waits() -> None:
-    """No situation names a port, and only one sleeps outside of a loop that waits for a condition."""
+    """No situation names a port, stops the emulator after some time, or sleeps outside of a loop that waits for a condition."""
     wrong = []
     for folder in CASES:
-        commands = tomllib.loads((folder / "case.toml").read_text(encoding="utf-8"))["run"]
+        commands = str(case_of(folder)["run"])
         without_loops = re.sub(r"(?s)\b(for i in \$\(seq|until )\b.*?\bdone\b", "", commands)
         fixed = re.findall(r"(?:(?://|--listen )127\.0\.0\.1:|--port )[1-9]\d{3,}", commands)
         fixed += re.findall(r"\bsleep [\d.]+", without_loops)
+        fixed += re.findall(r"\btimeout [\w -]+ evenkeel emulator", commands)
         wrong += [f"{folder.name}: {one}" for one in fixed]
-    # `evenkeel wait` prints nothing before it ends, so nothing shows that it has begun.
-    assert wrong == ["wait-ends-with-0-when-the-daemon-restarts: sleep 3"]
+    assert wrong == []
 
 
 def unmet(case: dict[str, object], output: str) -> list[str]:

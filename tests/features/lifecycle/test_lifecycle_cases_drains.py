@@ -24,7 +24,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
-from tests.harness.thorough import THOROUGH, one_in
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -358,18 +358,6 @@ def test_scale_in_settles_during_an_outage() -> None:
     web.run(8)
     assert (web.kinds(vm(1)), web.serving) == (["drain", "restore"], {vm(1)})
     assert web.last.outcomes == ()
-
-
-# Only ``make thorough`` runs these slower stories.
-for slower in (
-    test_many_requests_do_not_block_themselves,
-    test_failed_voter_is_rolled_back,
-    test_hook_is_cancelled_before_health_returns,
-    test_outage_ends_no_drain_early,
-    test_requested_drain_gets_its_whole_time,
-):
-    slower.__test__ = THOROUGH
-del slower  # or pytest would collect it a second time
 
 
 def record_drain(web: RunningFleet, name: str) -> None:

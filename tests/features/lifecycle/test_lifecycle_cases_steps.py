@@ -16,7 +16,6 @@ from controller.engine.services import Services
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import BadTemplate, HealthFault
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
-from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
 
@@ -321,16 +320,3 @@ def test_waiting_unhealthy_vm_lowers_no_floor() -> None:
     web.region.make_unhealthy(min(web.vms.keys() - web.disruption_records.keys()))
     web.run(20)
     assert len(web.serving) == 4
-
-
-# Only ``make thorough`` runs these slower stories.
-for slower in (
-    test_forecast_of_rebalancing_counts_once,
-    test_command_outlasts_obstacle_of_other_pool,
-    test_command_waits_for_a_gate,
-    test_locked_failed_vm_stops_no_rollback,
-    test_deallocated_first_vm_stops_nothing,
-    test_unknown_image_version_rolls_back,
-):
-    slower.__test__ = THOROUGH
-del slower  # or pytest would collect it a second time
