@@ -28,11 +28,12 @@ def shell(tmp_path: Path) -> Shell:
 def pytest_sessionstart() -> None:
     """Pause garbage collection while tests are collected, and keep ``asyncio.run`` from handling SIGINT.
 
-    To restore the default handler, Python 3.11 formats the result of each ``asyncio.run`` twice.
+    To restore the default handler, Python 3.11 formats the result of each ``asyncio.run`` twice. A run in the background
+    would ignore SIGINT, which some tests send.
     """
     if "PYTEST_XDIST_WORKER" in os.environ:
         gc.disable()
-        signal.signal(signal.SIGINT, partial(signal.default_int_handler))
+    signal.signal(signal.SIGINT, partial(signal.default_int_handler))
 
 
 @pytest.hookimpl(optionalhook=True)

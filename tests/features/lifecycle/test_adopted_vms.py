@@ -431,7 +431,7 @@ def test_outdated_vm_is_shown_as_old() -> None:
     web = RunningFleet(replicas=0, update=quick())
     create_by_hand(web, "anna", "1", image("0.9.0"))
     web.edit(replicas=1, adopt=["anna"], adoptionPolicy="Replace")
-    web.run(1)
+    web.one_pass()
     assert "does not replace" not in web.said
     web.until(lambda: web.sent("create"))
     seen = ObservedFleet(web.fleet, web.last.observed)

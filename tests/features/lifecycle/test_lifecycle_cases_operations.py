@@ -22,7 +22,6 @@ from providers.simulated.world.scenario import (
     Cure,
 )
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
-from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
 
@@ -248,11 +247,13 @@ def test_only_vm_with_disk_names_remedy() -> None:
 
 
 def test_deallocated_vm_stops_no_patches() -> None:
-    """In a fleet with data disks, the other VMs get their patches although one is deallocated."""
+    """In a fleet with data disks, a deallocated VM counts against the budget, and the others are patched once that has room."""
     web = RunningFleet(placement=ONE_ZONE, template=DISKS)
-    web.missing = 2
     web.by_hand(vm(3), PowerOperation.DEALLOCATE)
     web.edit(operations=[PATCHES])
+    web.until(lambda: web.stalled == "Availability", 40)
+    assert web.requests == []
+    web.edit(update={"maxSurge": 0, "maxUnavailable": 2})
     web.until(lambda: web.names("installPatches") == [vm(1), vm(2)], 40)
 
 
@@ -352,19 +353,6 @@ def test_repair_without_surge_waits_an_hour() -> None:
     web.region.make_unhealthy(vm(4))
     web.run(20)
     assert web.names("delete") == [vm(1)]
-
-
-# Only ``make thorough`` runs these slower stories.
-for slower in (
-    test_return_to_spot_ends_at_refusal,
-    test_suspended_repair_stops_no_request,
-    test_held_vm_stops_no_later_operation,
-    test_deallocated_vm_stops_no_patches,
-    test_large_budget_stalls_no_operation,
-    test_single_passes_replace_beside_unhealthy_vm,
-):
-    slower.__test__ = THOROUGH
-del slower  # or pytest would collect it a second time
 
 
 @pytest.mark.parametrize("is_asked", [False, True], ids=["operation", "request"])

@@ -321,9 +321,10 @@ def test_undone_edit_leaves_resized_vm() -> None:
     """An edit of user data that is undone after one pass does not replace a VM that a person had resized."""
     web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))
     resize(web, vm(2), LARGE)
-    for text, minutes in (("B", 1), ("A", 10)):
-        web.edit(template=with_data(text))
-        web.run(minutes)
+    web.edit(template=with_data("B"))
+    web.one_pass()
+    web.edit(template=with_data("A"))
+    web.run(10)
     assert web.sent("delete") == []
 
 
@@ -352,16 +353,17 @@ def test_replacement_of_other_process_is_completed() -> None:
 
 
 def test_undone_edit_leaves_an_earlier_size() -> None:
-    """An undone edit of user data does not replace a VM to which a person gave back an earlier size."""
+    """An edit of user data that is undone after one pass does not replace a VM to which a person gave back an earlier size."""
     web = RunningFleet(replicas=2, update=quick(0), sizes=[LARGE], template=with_data("A"))
     web.edit(sizes=SIZES)
     web.converge()
     web.forget()
     resize(web, vm(3), LARGE)
     web.run(10)
-    for text, minutes in (("B", 1), ("A", 15)):
-        web.edit(template=with_data(text), update=quick())
-        web.run(minutes)
+    web.edit(template=with_data("B"), update=quick())
+    web.one_pass()
+    web.edit(template=with_data("A"))
+    web.run(15)
     assert web.names("delete") == []
 
 

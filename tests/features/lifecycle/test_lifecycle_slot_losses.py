@@ -82,8 +82,10 @@ def test_unreadable_disk_changes_nothing() -> None:
     web = SlotFleet()
     without_vm(web)
     web.scenario(failures=(CallFault(Call.OBSERVE, CallFailure.FORBIDDEN, 5, instance=DISK),))
-    web.run(3)
-    assert (web.requests, web.last.error is None) == ([], False)
+    for _ in range(3):
+        web.skip(1)
+        assert web.one_pass().error is not None
+    assert web.requests == []
     web.converge()
 
 

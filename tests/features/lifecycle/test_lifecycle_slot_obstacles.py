@@ -162,8 +162,7 @@ def test_all_spot_vms_deallocated() -> None:
     web = SlotFleet(spot={"evictionPolicy": "Deallocate"})
     for name in list(web.vms):
         web.evict(name)
-    web.run(5)
-    assert "its slot waits: start or delete it" in web.blocked
+    web.until(lambda: "its slot waits: start or delete it" in web.blocked, 10)
 
 
 def test_record_of_a_large_fleet() -> None:

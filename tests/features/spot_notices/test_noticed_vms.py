@@ -189,10 +189,12 @@ def test_notice_before_the_night(kind: NoticeType, running: int) -> None:
         scaleIn={"how": "Deallocate"},
         spot={"evictionPolicy": "Deallocate"},
     )
-    web.skip(118.5 - web.minute)
+    web.skip(119.5 - web.minute)
     reported = Notices({web.region.vm(vm(1)).unique_id: kind}, 10)
     web.services = replace(web.services, notices=lambda _: reported)
-    web.until(lambda: web.disruption_records, 1)
+    web.one_pass()
+    assert web.disruption_records
+    web.skip(0.5)
     web.until(lambda: len(web.deallocated) == 3 - running or web.sent("delete"), 10)
     assert web.sent("delete") == []
 
@@ -230,10 +232,13 @@ def test_night_before_the_successor_serves(running: int) -> None:
         scaleIn={"how": "Deallocate"},
         spot={"evictionPolicy": "Deallocate"},
     )
-    web.skip(117.5 - web.minute)
+    web.skip(118.5 - web.minute)
     reported = Notices({web.region.vm(vm(1)).unique_id: EARLY}, 10)
     web.services = replace(web.services, notices=lambda _: reported)
-    web.until(lambda: web.sent("create"), 2)
+    web.one_pass()
+    web.skip(1)
+    web.one_pass()
+    assert web.sent("create")
     web.until(lambda: web.sent("deallocate"), 5)
     assert web.sent("delete") == []
     web.run(10)
