@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
@@ -22,6 +22,7 @@ from tests.harness.simulation.guard_scenarios import (
 from tests.harness.simulation.options import Coordination, Fault
 
 if TYPE_CHECKING:
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.world import World
 
 _SHORT, _HOUR = quiet_options(600.0), quiet_options(2400.0)
@@ -86,26 +87,43 @@ async def _foreign_vm_leaves(world: World) -> None:
     events.apply(world.region.world, edit, world.now)
 
 
-async def _hung_vms_are_deleted_outside(world: World) -> None:
-    await creations_hang_for_half_an_hour(world)
-    await pass_time(85)
-    for record in world.checker.members(world.refs[0]):
-        if record.life.phase is Phase.CREATING:
-            world.actors.edit_vm(record, ForeignEdit(0, record.name, delete=True))
-    await pass_time(40)
+async def _hung_vms_are_deleted_after_listing(world: World) -> None:
+    def delete(record: InstanceRecord) -> None:
+        world.actors.edit_vm(record, ForeignEdit(0, record.name, delete=True))
+
+    await _after_listing_hung_vms(world, delete)
 
 
 async def _hung_vms_disappear_after_listing(world: World) -> None:
-    """Let VMs that have reached their creation timeout disappear just after a list has shown them."""
+    def drop(record: InstanceRecord) -> None:
+        world.region.world.vms.drop(record)
+        world.region.world.changes += 1
+
+    await _after_listing_hung_vms(world, drop)
+
+
+async def _after_listing_hung_vms(world: World, change: Callable[[InstanceRecord], None]) -> None:
+    """Change VMs that have reached their creation timeout, just after a list has shown them."""
     await creations_hang_for_half_an_hour(world)
 
     def view(found: Any) -> Any:
-        vms = world.region.world.vms
         for record in world.checker.members(world.refs[0]):
             hangs = record.life.phase is Phase.CREATING
             if hangs and world.now - record.created_at > CREATION_TIMEOUT.total_seconds():
-                vms.drop(record)
-                world.region.world.changes += 1
+                change(record)
+        return found
+
+    world.views.append(view)
+
+
+async def _scale_set_changes_after_listing(world: World) -> None:
+    """After a creation, somebody writes the scale set whenever it was read."""
+    set_replicas(world, web=3)
+    await _until_sent(world, "sent create")
+
+    def view(found: Any) -> Any:
+        sets = world.region.world.sets
+        sets.update({key: replace(one, etag=one.etag + 1) for key, one in sets.items()})
         return found
 
     world.views.append(view)
@@ -131,13 +149,13 @@ DURING_PASS: Mapping[str, GuardScenario] = {
         action=_foreign_vm_leaves, options=replace(_SHORT, seconds=1200.0)
     ),
     "stale list: deleting": GuardScenario(
-        target=8,
-        action=_hung_vms_are_deleted_outside,
-        seconds=200,
-        options=replace(_HOUR, seed=4, faults={Fault.STALE: 0.5}),
+        target=8, action=_hung_vms_are_deleted_after_listing, seconds=1500, options=_HOUR
     ),
     "stale list: deleted": GuardScenario(
         target=8, action=_hung_vms_disappear_after_listing, seconds=1500, options=_HOUR
+    ),
+    "scale set changed meanwhile": GuardScenario(
+        initial=2, target=3, action=_scale_set_changes_after_listing
     ),
     "size just rejected": GuardScenario(initial=2, target=16, action=_quota_is_cut),
 }

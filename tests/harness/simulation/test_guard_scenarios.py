@@ -28,7 +28,6 @@ IN_RANDOM_RUNS = {
     "previous request rejected": (BUGS["audit-error-ignored"], 1),
     "serial pending": (BUGS["lease-not-checked"], 2),
     "kept at final check": (BUGS["lock-ignored-at-final-check"], 0),
-    "scale set changed meanwhile": (Bug("none", (), only(_LATE_REQUESTS, resync=60.0)), 0),
     "TooSlowForTheLease": (_LATE, 0),
 }
 """Runs of planted bugs, without the bug, in which a guard acts: the bug and the seed."""
@@ -100,7 +99,7 @@ def test_guards_act_in_random_runs() -> None:
 def run_until_blocked(guard: str, seen: Counter[str]) -> Counter[str]:
     """Add the events of further runs until a guard has blocked a change."""
     bug, known = IN_RANDOM_RUNS[guard]
-    for seed in (known, *range(OTHERS)):
+    for seed in dict.fromkeys((known, *range(OTHERS))):
         if seen[f"blocked: {guard}"]:
             break
         result = simulate(seed, bug.search.options_of(seed), bug.script)

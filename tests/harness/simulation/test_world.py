@@ -76,7 +76,7 @@ def test_saved_options_are_unchanged(tmp_path_factory: pytest.TempPathFactory) -
 @pytest.mark.parametrize("hash_seed", one_in(2, ["4711", "0"]))
 def test_trace_is_the_same_in_other_processes(hash_seed: str) -> None:
     """A seed creates the same trace in another process with another hash seed."""
-    seeds = one_in(2, (3, 5))
+    seeds = one_in(2, (5, 3))
     words = (
         "from tests.harness.simulation.world import simulate; "
         f"print(*(simulate(seed).record.hash for seed in {seeds}))"

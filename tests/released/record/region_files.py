@@ -3,15 +3,34 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
-from typing import TYPE_CHECKING, Any
+import signal
+import subprocess
+import sys
+from typing import TYPE_CHECKING
 
 from tests.cli.command_line import Shell
+from tests.harness.source_files import ROOT
 from tests.released.probes.regions import REGION, SPECS
-from tests.released.running import read_json, started
+from tests.released.running import read_json
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+_KILLED_AFTER_A_CREATION = """\
+import json, os, pathlib, signal, sys
+from controller.cli.main import main
+
+def before(event, _arguments):
+    region = pathlib.Path("region.json")
+    if event == "os.rename" and region.exists() and json.loads(region.read_text())["instances"]:
+        os.kill(os.getpid(), signal.SIGKILL)
+
+sys.addaudithook(before)
+main()
+"""
+"""The program, killed when it is about to save a region that already has a VM."""
 
 
 def keep_only(folder: Path, *names: str) -> None:
@@ -62,23 +81,17 @@ def approved(folder: Path) -> None:
 
 def interrupted(folder: Path) -> None:
     """Record the region of a command that was killed after it had created some of five VMs."""
-    region = folder / "region.json"
-    created: list[Any] = []
-    while not 0 < len(created) < 5:
-        keep_only(folder, "specs")
-        with started(folder, "reconcile", "specs", *REGION, "--until-converged") as process:
-            while process.poll() is None and not _instances(region):
-                pass
-            process.kill()
-        created = _instances(region)
-
-
-def _instances(region: Path) -> list[Any]:
-    try:
-        found: list[Any] = json.loads(region.read_text())["instances"]
-    except FileNotFoundError:
-        return []
-    return found
+    keep_only(folder, "specs")
+    words = ("reconcile", "specs", *REGION, "--until-converged")
+    killed = subprocess.run(  # noqa: S603 -- our own program
+        [sys.executable, "-c", _KILLED_AFTER_A_CREATION, *words],
+        cwd=folder,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        check=False,
+    )
+    assert killed.returncode == -signal.SIGKILL, killed.stderr
+    assert 0 < len(json.loads((folder / "region.json").read_text())["instances"]) < 5
 
 
 def completion(folder: Path) -> None:
