@@ -22,7 +22,6 @@ from benchmarks.running_daemon import (
     SUBSCRIPTION,
     RunningDaemon,
     environment,
-    evenkeel,
     wait_for,
     write_spec,
 )
@@ -81,16 +80,16 @@ class Watcher:
         return found
 
 
-def kills(directory: Path, times: int) -> bool:
-    """Kill the daemon this often, wait until all fleets match their specs, and check the results."""
+def kills(directory: Path, times: int, program: list[str]) -> bool:
+    """Kill the daemon this often, wait until all fleets match their specs, and check the results. ``program`` starts Evenkeel."""
     rng = random.Random(SEED)
     replicas = dict.fromkeys(FLEETS, MIN_REPLICAS)
     _write_specs(directory, replicas)
     emulator = subprocess.Popen(
-        evenkeel(
-            *("emulator", "--http", "--port", "0", "--state", "none"),
+        [
+            *(*program, "emulator", "--http", "--port", "0", "--state", "none"),
             *("--speed", "30", "--throttle", "off"),
-        ),
+        ],
         cwd=directory,
         env=environment(),
         stdout=subprocess.PIPE,
@@ -101,7 +100,7 @@ def kills(directory: Path, times: int) -> bool:
     thread = threading.Thread(target=watcher.run, daemon=True)
     thread.start()
     args = ["specs", "--provider", "azure", "--arm-url", url, "--resync", "10"]
-    daemon = RunningDaemon(args, directory, directory / "log")
+    daemon = RunningDaemon(args, directory, directory / "log", program=program)
     print(f"seed {SEED}", flush=True)
     try:
         for number in range(times):
@@ -122,7 +121,7 @@ def kills(directory: Path, times: int) -> bool:
         daemon.stop()
         watcher.stop.set()
         thread.join()
-        return _check(directory, watcher)
+        return _check(directory, watcher, program)
     finally:
         emulator.terminate()
         emulator.communicate(timeout=30)
@@ -147,9 +146,9 @@ def _run_and_kill(daemon: RunningDaemon, seconds: float) -> None:
     daemon.stop(signal.SIGKILL)
 
 
-def _check(directory: Path, watcher: Watcher) -> bool:
+def _check(directory: Path, watcher: Watcher, program: list[str]) -> bool:
     verified = subprocess.run(
-        evenkeel("audit", "verify", ".evenkeel/audit.jsonl"),
+        [*program, "audit", "verify", ".evenkeel/audit.jsonl"],
         cwd=directory,
         env=environment(),
         check=False,

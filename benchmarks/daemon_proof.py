@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,10 +19,11 @@ if TYPE_CHECKING:
 
 from benchmarks.daemon_kills import kills
 from benchmarks.daemon_soak import soak
+from benchmarks.running_daemon import evenkeel
 
 TESTS: dict[str, tuple[Callable[[Path, int], bool], int]] = {
     "soak": (soak, 30),
-    "kills": (kills, 200),
+    "kills": (partial(kills, program=evenkeel()), 200),
 }
 
 

@@ -65,6 +65,7 @@ class RunningDaemon:
     directory: Path
     log: Path
     variables: dict[str, str] = field(default_factory=dict)
+    program: list[str] = field(default_factory=evenkeel)
     process: subprocess.Popen[bytes] | None = None
     url: str = ""
     _log_start: int = field(default=0)
@@ -74,7 +75,15 @@ class RunningDaemon:
         self._log_start = self.log.stat().st_size if self.log.exists() else 0
         with self.log.open("ab") as out:
             self.process = subprocess.Popen(
-                evenkeel("run", *self.args, "--listen", "127.0.0.1:0", "--log-format", "json"),
+                [
+                    *self.program,
+                    "run",
+                    *self.args,
+                    "--listen",
+                    "127.0.0.1:0",
+                    "--log-format",
+                    "json",
+                ],
                 cwd=self.directory,
                 env=environment() | self.variables,
                 stderr=out,

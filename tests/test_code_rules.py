@@ -72,7 +72,7 @@ def test_azure_codes_stay_with_providers() -> None:
         one.at(line, value)
         for one in PRODUCT
         if one.name.startswith("controller") and any(code in one.text for code in codes)
-        for line, value in constants(one.tree)
+        for line, value in constants(one)
         if value in codes
     ]
     assert wrong == []
@@ -86,7 +86,7 @@ def test_commands_are_not_built_by_hand() -> None:
         one.at(line, value)
         for one in PRODUCT
         if one.name.startswith("controller") and "evenkeel " in one.text
-        for line, value in constants(one.tree)
+        for line, value in constants(one)
         if by_hand.search(value)
         and not name_of_actor.search(one.text.splitlines()[line - 1])
         and not _is_help(one, line)
@@ -114,12 +114,10 @@ def _sentences(source: Source) -> Iterator[tuple[int, str]]:
     """Yield the strings with a space, without those that document a constant or a field."""
     notes = {
         one.lineno
-        for one in source.nodes
+        for one in statements(source.tree)
         if isinstance(one, ast.Expr) and isinstance(one.value, ast.Constant)
     }
-    return (
-        (line, text) for line, text in constants(source.tree) if " " in text and line not in notes
-    )
+    return ((line, text) for line, text in constants(source) if " " in text and line not in notes)
 
 
 def _is_help(source: Source, line: int) -> bool:

@@ -72,16 +72,16 @@ def package(module: str) -> str:
     return ".".join(module.split(".")[:2])
 
 
-def constants(tree: ast.Module) -> Iterator[tuple[int, str]]:
+def constants(source: Source) -> Iterator[tuple[int, str]]:
     """Yield each string of a module with its line, except for docstrings."""
     docs = {
         id(node.body[0].value)
-        for node in ast.walk(tree)
+        for node in (source.tree, *statements(source.tree))
         if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef)
         and node.body
         and isinstance(node.body[0], ast.Expr)
     }
-    for node in ast.walk(tree):
+    for node in source.nodes:
         if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in docs:
             yield node.lineno, node.value
 

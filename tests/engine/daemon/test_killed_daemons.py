@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from benchmarks.daemon_kills import kills
+from tests.harness.preloaded_program import preloaded
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -18,4 +19,4 @@ def test_killed_daemon_is_continued(tmp_path: Path) -> None:
 
     ``make daemon-proof`` repeats this two hundred times.
     """
-    assert kills(tmp_path, 3)
+    assert kills(tmp_path, 3, preloaded())
