@@ -223,9 +223,10 @@ def _idle_metric(context: PlanningContext, _pool: Pool | None, member: Member) -
     series, metric = context.observed.jobs, context.fleet.scale_in.idle_metric
     if series is None or not metric or (member.name in series.members and not series.problem):
         return None
-    # A drain hook may have unregistered it.
-    record = context.disruption_records.get(member.name)
-    if (record and record.has_no_traffic) or _is_warm(context, member):
+    # A drain hook may have unregistered it. One that was in doubt before stays so: a drain makes no VM available.
+    record, (_, unconfirmed) = context.disruption_records.get(member.name), _known_times(context)
+    is_unregistered = record and record.has_no_traffic and member.name not in unconfirmed
+    if is_unregistered or _is_warm(context, member):
         return None
     words = f"cannot be read: {series.problem}" if series.problem else "has no value for it"
     return _Finding(

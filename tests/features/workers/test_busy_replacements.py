@@ -107,7 +107,7 @@ def test_always_busy_rollout() -> None:
     assert (web.images, web.rollout.state) == ({NEW: 3}, "Done")
 
 
-@pytest.mark.parametrize("cause", one_in(3, ["job", "no value", "hook"]))
+@pytest.mark.parametrize("cause", ["job", "no value", "hook"])
 def test_rollout_after_the_timeout(cause: str) -> None:
     """A VM that is not known to be closed and idle at the timeout is kept, and the rollout is stalled but not rolled back."""
     web = WorkerFleet(update=quick(), drain={"hooks": ["runner"], "timeoutMinutes": 2})
