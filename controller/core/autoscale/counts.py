@@ -326,7 +326,10 @@ def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -
         return None
     found = _with_override(stored, None, existing, now)
     override = found.state.override
-    if override is None or override.is_minimum:
+    if override is None:
+        # Only the way back is slow. Nobody wants the VMs any more that the override has not got.
+        found = found.changed_to(max(min(found.count, existing), pool.replicas), now)
+    elif override.is_minimum:
         found = found.changed_to(max(found.count, pool.replicas), now)
     return found if override or max(found.count, existing) > pool.replicas else None
 

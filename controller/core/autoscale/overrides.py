@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -16,6 +17,7 @@ from controller.core.autoscale.replicas import (
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import State
 from controller.core.protection import limits
+from controller.core.protection.requested_removal import old_vms
 from controller.core.rollout.progress import key_of_pool
 
 if TYPE_CHECKING:
@@ -62,9 +64,13 @@ def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | N
 def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> str | None:
     """Return why the deletions of an override would need an approval if a spec asked for them."""
     existing = counts.count_members(context.fleet, context.observed)
+    # The old VMs of a migration have no pool. Those that the other pools do not need count for this one.
+    others = (other for other in context.fleet.pools if other.name != pool.name)
+    lacking = Counter({other.name: other.wanted.total for other in others}) - existing
+    existing[pool.name] += max(0, old_vms(context) - lacking.total())
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     total = counts.with_spare(context.fleet, pool, override.replicas)
-    deleted = existing[pool.name] - max(total, pool.count * override.is_minimum)
+    deleted = existing[pool.name] - max(total, pool.wanted.total * override.is_minimum)
     when = ""
     if not (pool.autoscale or limits.is_large_deletion(deleted, existing.total())):
         # The way back to ``replicas`` needs no approval, so it would carry out such an edit.

@@ -71,6 +71,16 @@ def test_replicas_return_by_quarters() -> None:
 
 
 @pytest.mark.slow
+def test_cancelled_override_creates_nothing() -> None:
+    """An override that is cancelled before a pass has followed it creates no VM."""
+    web = ScalingFleet(replicas=2, **PLAIN)
+    web.scale(20)
+    web.scale(None)
+    web.run(3)
+    assert (web.requests, web.recorded()) == ([], None)
+
+
+@pytest.mark.slow
 def test_edit_ends_the_override() -> None:
     """An edit of ``replicas`` ends the override, and its deletions need the usual approval."""
     web = ScalingFleet(replicas=2, **PLAIN)

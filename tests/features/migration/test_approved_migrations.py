@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 import pytest
 
+from controller.core.autoscale.overrides import needed_consent
+from controller.core.model.autoscale import Override
+from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import MigratingFleet
 
 pytestmark = pytest.mark.slow
@@ -32,6 +37,17 @@ def test_migration_to_far_fewer_vms() -> None:
     web.approve()
     web.converge()
     assert (web.old_on, len(web.serving)) == (set(), 2)
+
+
+@pytest.mark.parametrize(("replicas", "override"), [(2, 15), (16, 2)])
+def test_override_counts_old_vms(replicas: int, override: int) -> None:
+    """An override needs consent if it, or its end, leaves far fewer VMs than the old scale set has."""
+    web = MigratingFleet(16, replicas=replicas)
+    seen, now = web.one_pass(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    wanted = Override(override, now + timedelta(hours=1))
+    consent = needed_consent(context, context.fleet.pools[0], wanted)
+    assert (consent or "").startswith("14 of 16 VMs would be deleted")
 
 
 def test_way_back() -> None:
