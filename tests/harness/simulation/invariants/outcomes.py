@@ -193,7 +193,7 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield from (("I35", words) for words in _unfinished_rollout(it, pool))
         yield from (("I45", words) for words in wrong_count(it.world, fleet, pool, now))
         yield from (("I20", words) for words in _unfinished_warm_pool(it, pool))
-    if fleet.operations and _has_unfinished_operation(now):
+    if fleet.operations and _has_unfinished_operation(now, it.remains):
         yield "I20", "the operations are not complete"
     if fleet.migration and now.old_vms:
         yield "I20", f"the old VMs {sorted(now.old_vms)} are on"
@@ -202,13 +202,13 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield "I20", f"the cost limit allows more than {sorted(now.vms)}"
 
 
-def _has_unfinished_operation(now: Moment) -> bool:
-    """A fleet does not wait for warm and quarantined VMs: docs/concepts/disruptions.md, "Operations"."""
+def _has_unfinished_operation(now: Moment, remains: frozenset[str]) -> bool:
+    """A fleet does not wait for warm and quarantined VMs, or for its remains: docs/concepts/disruptions.md, "Operations"."""
     for reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).values():
-        needing = {name for name in now.vms if reach.is_needed(serial_of(name) or -1)}
+        needing = {name for name in (*now.vms, *remains) if reach.is_needed(serial_of(name) or -1)}
         if 0 in reach.passed:
             needing |= {name for name, vm in now.vms.items() if tags.NEEDS in vm.tags}
-        if not (reach.is_complete or (needing and needing <= now.roles.keys())):
+        if not (reach.is_complete or (needing and needing <= now.roles.keys() | remains)):
             return True
     return False
 
