@@ -59,13 +59,14 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         before = moved(counts, pool, target, origin)
         promise = _promises(context).broken_by_move(before, pool, origin, target)
         return refusal(context.topology, origin, promise, None) if promise else None
-    # A helper that works is kept while this VM does not, so waiting for it would never end.
-    waits = context.health[member.name] is Answer.YES
+    # A surplus VM that works is kept while this VM does not, so waiting for a scale-in would never end.
+    own = context.pools[member.name]
+    has_surplus = _total(_standing(context), own) > own.count
+    if has_surplus and context.health[member.name] is not Answer.YES:
+        return None
     return context.cached(
-        (obstacle, pool, origin, waits),
-        lambda facts: (
-            (_waits_for_helpers(facts, member) if waits else None) or _without_place(facts, member)
-        ),
+        (obstacle, pool, origin),
+        lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
 
 

@@ -10,7 +10,7 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.spec.values import Action
-from providers.simulated.world.scenario import BadTemplate, CapacityLimit
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit, TemplateOutcome
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
 
@@ -344,3 +344,18 @@ def test_kept_vm_in_wrong_zone_stays_off() -> None:
     web.ask(vm(1))
     web.until(lambda: vm(1) not in web.vms, 30)
     assert {web.vms[name].zone for name in web.serving} == {"1", "2", "3"}
+
+
+def test_broken_surplus_lowers_no_floor() -> None:
+    """A surplus VM that never booted waits for no scale-in, and no VM that works is deleted as if it were missing."""
+    steps = [{"members": "50%", "bakeMinutes": 0}]
+    update = quick(maxSurge="100%", onFailure="Pause", steps=steps)
+    web = Web(replicas=2, spare="Zone", update=update)
+    web.region.add(BadTemplate(image="3.0.0", outcome=TemplateOutcome.PROVISIONING_FAILS))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0")
+    web.until(lambda: web.rollout.state == "Paused")
+    web.edit("4.0.0")
+    web.converge()
+    assert min(request.serving for request in web.sent("delete")) == 3
