@@ -168,19 +168,22 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     # Without its substitutes, a fleet is what it was before.
     promises = None if only_substitutes else for_scale_in_of(context, counted)
     ledger = open_ledger(context, (*counted, *replaced))
-    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _drained_for_now(context))
+    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _out_for_now(context))
     return replace(ledger, counts=counts, keepers=keepers, promises=promises)
 
 
-def _drained_for_now(context: PlanningContext) -> set[str]:
-    """Return the VMs that only the drain of other work keeps from serving.
+def _out_for_now(context: PlanningContext) -> set[str]:
+    """Return the VMs that only the drain or the restart of other work keeps from serving.
 
-    They do not count, but the floor keeps them. It would once the drain is the scale-in's own, and the other work would begin again.
+    They do not count, but the floor keeps them. Otherwise a restart, which has a lower floor, would let the scale-in take any VM, and
+    a drain would be undone as soon as it is the scale-in's own.
     """
     return {
         name
         for name, record in context.disruption_records.items()
-        if record.has_no_traffic and not (record.acted_at or record.stays_drained)
+        if (record.has_no_traffic or record.acted_at) and not record.stays_drained
         if not record.is_by_person and name not in context.unreached
-        if context.serving.get(name) is Answer.NO and context.health[name] is Answer.YES
+        if context.serving.get(name) is Answer.NO
+        if context.health[name] is Answer.YES
+        or (record.acted_at and context.health[name] is Answer.UNKNOWN)
     }

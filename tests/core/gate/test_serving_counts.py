@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 
 from controller.core import guard
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import Member, Memory, Observed, Serials
 from controller.core.model.reasons import Prevented
 from controller.core.model.snapshots import update_members
 from controller.core.plan import plan
+from controller.spec.values import ScaleIn
 from providers.base import Extension, Health, PowerState, ProvisioningState, ScaleSetSnapshot
 from tests.harness.builders import (
     NOW,
@@ -224,3 +226,17 @@ def test_degraded_vm_replaces_no_unseen_one() -> None:
     for other, victims in ((degraded, []), (a_member(2), [unseen.name])):
         seen = observed([unseen, other], locks=[a_lock(other.name)])
         assert list(plan(a_fleet(1), seen, Memory(), NOW).victims) == victims
+
+
+@pytest.mark.parametrize("record", ["1a/r+{}", "1a/r@{0}+{0}"])
+@pytest.mark.parametrize(
+    ("third", "is_deleted"), [(Health.UNHEALTHY, False), (Health.HEALTHY, True)]
+)
+def test_restart_opens_no_way_around_floor(record: str, third: Health, *, is_deleted: bool) -> None:
+    """A named VM that is only being restarted is deleted if enough others serve, and not otherwise."""
+    vms = [a_member(1, "1"), a_member(2, "2"), a_member(3, "3", health=third)]
+    leaving = {tags.LEAVING: record.format(tag_values.format_time(NOW))}
+    scale_set = a_scale_set(4)
+    seen = observed(vms, scale_set=replace(scale_set, tags={**scale_set.tags, **leaving}))
+    made = plan(a_fleet(2, scale_in=ScaleIn(remove=(vms[0].name,))), seen, Memory(), NOW)
+    assert made.victims == (vms[0].name,) * is_deleted

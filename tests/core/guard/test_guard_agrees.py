@@ -59,7 +59,7 @@ def test_evicted_vm_is_no_surplus() -> None:
     assert [accepted(a_fleet(count), observed(vms)).steps for count in (3, 4)] == [(), ()]
 
 
-@pytest.mark.parametrize("record", ["", "1c-", f"1a/r+{tag_values.format_time(NOW)}"])
+@pytest.mark.parametrize("record", ["", f"1a/x@{tag_values.format_time(NOW)}"])
 def test_vm_without_traffic_is_no_loss(record: str) -> None:
     """A scale-in that names a VM which gets no traffic does not wait for an unhealthy one that is held."""
     vms = [a_member(1, "1"), a_member(2, "2"), a_member(3, "3", health=Health.UNHEALTHY)]
