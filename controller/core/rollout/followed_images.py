@@ -105,11 +105,12 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         return progress
     if not (updated := members.updated(context, pool, progress)):
         return replace(progress, image=_newest(context, pool))
-    # Without a record, the rollout of a later version may have been incomplete, or have failed.
+    if progress.state is not State.IDLE or context.observed.serials is not None:
+        return progress
+    # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
     shown = (member.instance.image_version or "" for member in updated)
     valid = (version for version in shown if re.fullmatch(IMAGE_VERSION, version))
-    is_unrecorded = progress.state is State.IDLE
-    return replace(progress, image=min(valid, key=order, default="")) if is_unrecorded else progress
+    return replace(progress, image=min(valid, key=order, default=""))
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:

@@ -189,3 +189,14 @@ def test_pause_holds_a_version() -> None:
     web.run(2)
     assert not web.requests
     assert f"version {V1} of the image waits for `evenkeel rollout resume web`" in web.said
+
+
+def test_following_begins_with_the_usual_version() -> None:
+    """When a fleet begins to follow its image, new VMs get the version that most have, and not that of the oldest."""
+    web = RunningFleet(replicas=1, template=template("latest"))
+    web.region.publish_image(V1)
+    web.edit(replicas=3)
+    web.converge()
+    web.edit(update=_following(minAgeDays=7), replicas=4)
+    web.converge()
+    assert web.images[V1] == 3
