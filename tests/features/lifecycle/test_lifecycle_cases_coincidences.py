@@ -68,7 +68,8 @@ def test_forbidden_redeployment_repeats_no_restart() -> None:
     for _ in range(45):
         record = web.disruption_records.get(vm(1))
         web.scenario(failures=(forbidden,) if record and record.action is Action.REDEPLOY else ())
-        web.run(1)
+        web.skip(1)
+        web.one_pass()
     assert (web.kinds(vm(1)), bool(web.stalled)) == (["restart"], True)
 
 
