@@ -11,7 +11,6 @@ from providers.simulated.region_file import encode
 from tests.cli.commands.test_azure_commands import serving
 from tests.docs.guides import follow, saved_files
 from tests.docs.pages import DOCS, ROOT
-from tests.harness.thorough import THOROUGH
 from tests.importing.existing_sets import Shop
 from tests.importing.test_image_drift_story import create_drifted_vms
 
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 GUIDES = DOCS / "guides"
-IN_REAL_TIME = ["on-call"] if THOROUGH else []
 
 
 @pytest.mark.parametrize("guide", ["gateway", "on-call", "spot-workers", "stateful", "take-over"])
@@ -33,7 +31,7 @@ def test_examples_are_the_files_of_the_guide(guide: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("guide", ["gateway", "gitops", "spot-workers", "stateful", *IN_REAL_TIME])
+@pytest.mark.parametrize("guide", ["gateway", "gitops", "on-call", "spot-workers", "stateful"])
 def test_guide_works(guide: str, tmp_path: Path) -> None:
     """In an empty directory, the commands print what the guide shows."""
     follow(GUIDES / f"{guide}.md", tmp_path)

@@ -16,7 +16,6 @@ from tests.cli.commands.running_fleet import words
 from tests.harness.fakes.browser import running_chromium
 from tests.harness.fakes.daemon_process import daemon, get_json
 from tests.harness.source_files import ROOT
-from tests.harness.thorough import THOROUGH
 from tests.web.action_setup import ANA, commit, token_file
 from tests.web.test_actions_in_browser import examine, show_plan
 
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
 
     from playwright.async_api import Page
 
-__test__ = THOROUGH  # each night takes half a minute of real time
 pytestmark = pytest.mark.slow
 EXAMPLE = ROOT / "examples" / "on-call"
 SICK, DELETED = "shop-000002", "shop-000003"

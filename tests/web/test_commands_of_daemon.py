@@ -13,13 +13,11 @@ from aiohttp.test_utils import TestServer
 from tests.cli.command_line import Shell
 from tests.harness.fakes.browser import running_chromium
 from tests.harness.fakes.daemon_process import daemon
-from tests.harness.thorough import THOROUGH
 from tests.web.action_setup import ANA, token_file
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-__test__ = THOROUGH  # a real daemon and Chromium
 pytestmark = pytest.mark.slow
 
 
