@@ -244,3 +244,13 @@ def test_night_before_the_successor_serves(running: int) -> None:
     web.run(10)
     assert (len(web.serving), web.last.converged) == (running, True)
     assert running or web.sent("delete") == []
+
+
+def test_notice_of_a_locked_vm() -> None:
+    """A fleet that matches its spec is not stalled because a lock keeps a VM with a notice."""
+    web = SpotFleet()
+    web.lock(vm(1))
+    web.reporting = {vm(1): PREEMPT}
+    web.run(3)
+    assert web.plan.disruptions
+    assert (web.last.converged, web.stalled) == (True, None)
