@@ -155,11 +155,11 @@ def _telling(
 def _gets_no_successor(
     context: PlanningContext, pool: Pool, progress: Progress, failed: list[Member]
 ) -> bool:
-    """Whether the only new VM has long waited for its replacement, as when broken VMs of an earlier edit fill the surge."""
+    """Whether the only new VM has long waited to be replaced, as for an approval, or when broken VMs fill the surge."""
     if len(failed) != 1 or len(members.updated(context, pool, progress)) != 1:
         return False
     long_ago = context.now - _SUCCESSOR_DEADLINES * progress_deadline(context.fleet)
-    return failed[0].name in context.disruption_records and context.since(failed[0]) <= long_ago
+    return context.since(failed[0]) <= long_ago
 
 
 def _is_refused(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

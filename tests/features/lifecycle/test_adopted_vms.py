@@ -437,3 +437,15 @@ def test_outdated_vm_is_shown_as_old() -> None:
     seen = ObservedFleet(web.fleet, web.last.observed)
     (picture,) = rollout_pictures(seen, web.plan, frozenset())
     assert [tile.kind for tile in picture.total.tiles] == ["old"]
+
+
+def test_failed_vm_waits_for_approval() -> None:
+    """A template is rolled back if its only VM has long failed and its deletion waits for an approval, so that no second is tried."""
+    web = RunningFleet(update=quick())
+    web.region.add(BadTemplate(image=BROKEN))
+    web.edit(BROKEN)
+    web.until(lambda: web.sent("create"))
+    create_by_hand(web, "anna", "1", image(OLD))
+    web.edit(adopt=["anna"])
+    web.until(lambda: web.rollout.state == "RolledBack", 40)
+    assert web.plan.awaits_approval
