@@ -357,7 +357,7 @@ class DisruptionChecker(InvariantChecker):
             self._records_written(process, intent.fleet, change.request.tags)
         moments = self._moments(process, change.ref)
         self.moved_between_pools[change.ref.name] += features.is_move_between_pools(
-            change, intent.fleet, moments
+            self, change, intent.fleet, moments
         )
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))

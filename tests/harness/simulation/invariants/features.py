@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
+from controller.core.protection.locks import deletion_lock
 from controller.spec.values import Action
 from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
@@ -150,14 +151,29 @@ def cost_limit_is_kept(
         yield f"{change.names[0]} raises the cost to at least {cost}, and the limit is {limit}"
 
 
-def is_move_between_pools(change: Change, fleet: Fleet, moments: Sequence[Moment]) -> bool:
-    """Whether a VM is created or started while an edit has taken VMs from a pool, and these still exist."""
+def is_move_between_pools(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> bool:
+    """Whether a VM is created or started while an edit has taken VMs from a pool, which still exist and could be deleted."""
     if change.verb != "create" and change.request is not PowerOperation.START:
         return False
     had = {name: vm for moment in moments for name, vm in moment.members.items()}
-    pools = [pool_of(fleet, vm) for vm in had.values() if vm.tags.get(tags.REPLACES) not in had]
-    has_surplus = any(pools.count(pool) > _left_by_edit(pool) for pool in fleet.pools)
-    return None in pools or (has_surplus and len(fleet.pools) > 1)
+    vms = [vm for vm in had.values() if vm.tags.get(tags.REPLACES) not in had]
+    # A hold or a lock that is younger than the pass cannot have kept it from creating a VM.
+    began = moments[0]
+    locks = [
+        lock
+        for lock in truth.world.region.world.own_locks
+        if truth.world.lock_times.get(lock.name, 0) < began.at
+    ]
+    free = [
+        pool_of(fleet, vm)
+        for vm in vms
+        if vm.name not in began.held and not deletion_lock(fleet.ref.instance_id(vm.name), locks)
+    ]
+    pools = [pool_of(fleet, vm) for vm in vms]
+    has_surplus = any(pools.count(pool) > _left_by_edit(pool) for pool in filter(None, free))
+    return None in free or (has_surplus and len(fleet.pools) > 1)
 
 
 def waves_keep_their_order(
