@@ -468,11 +468,12 @@ def _left_to_azure(it: Situation, plan: Plan) -> set[str]:
 
 
 def _work_on_others(plan: Plan, left: Iterable[str]) -> bool:
-    """Whether VMs are being worked on or wait for it. Rebalancing only waits for a better place."""
+    """Whether VMs are being worked on or wait for it. Rebalancing may wait for a better place for good, but not for ``perHour``."""
     return any(
         work.stage is not Stage.RESTING and work.instance not in left
         for work in plan.disruptions
         if not (work.reason in _REBALANCING and work.stage is Stage.PENDING)
+        or (work.waits and work.waits.reason is Prevented.PER_HOUR)
     )
 
 
