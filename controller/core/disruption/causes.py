@@ -193,8 +193,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         one = _within_cost(context, one)
     elif context.observed.costs and one.reason in PLANNED_RESTARTS:
         one = _with_room_for_substitute(context, one)
-    is_for_one_vm = one.reason is Reason.ASKED or one.reason in REPAIRS
-    one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=is_for_one_vm)
+    one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=True)
     if cause.process:
         # A rollout completes what it has begun, so that no additional VM is left running.
         effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS

@@ -7,8 +7,8 @@ import pytest
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
-from providers.simulated.world.scenario import CapacityLimit, Cure
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import TangledFleet, set_health
 from tests.harness.thorough import one_in
@@ -93,6 +93,23 @@ def test_failed_start_gets_no_maintenance() -> None:
     web.region.offer_maintenance(vm(1))
     web.run(2)
     assert (web.disruption_records, web.stalled) == ({}, "InstancesFailed")
+
+
+@pytest.mark.parametrize(
+    ("edit", "reason"),
+    [
+        ({"operations": [RESTART]}, "RequestRefused"),
+        ({"template": template(userData={"inline": "new"})}, "RolloutStuck"),
+    ],
+    ids=["operation", "update"],
+)
+def test_missing_right_stalls(edit: dict[str, object], reason: str) -> None:
+    """Work on all VMs that the identity has no right to do stalls its fleet, and says so."""
+    web = RunningFleet(update=NO_SURGE, template=template(userData={"inline": "old"}))
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, times=99),))
+    web.edit(**edit)
+    web.run(10)
+    assert (web.stalled, "AuthorizationFailed" in web.said) == (reason, True)
 
 
 def test_surge_passes_to_a_silent_vm() -> None:
