@@ -190,7 +190,7 @@ class Prevented(StrEnum):
     FLEETS_ROLLING = "FleetsRolling"
     """As many fleets as ``maxFleetsRolling`` allows roll out, or have failed in the last 24 hours."""
     PAUSED = "Paused"
-    """The rollout is paused, by a person or after a failure."""
+    """The rollout is paused, by a person, a failure or lost tags."""
     ROLLOUT_STEP = "RolloutStep"
     """The present step of a rollout must end first."""
     NOT_SERVING = "NotServing"

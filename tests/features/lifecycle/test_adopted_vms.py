@@ -371,11 +371,11 @@ def test_early_pause_outlasts_the_tags() -> None:
     web.write_tags({})
     web.run(30)
     assert (web.sent("create", "delete"), web.rollout.state) == ([], "Paused")
-    assert "lacked the tags" in web.rollout.waits
+    assert ("lacked the tags" in web.rollout.waits, web.stalled) == (True, "Paused")
     web.command("resume")
     web.command("pause")
     web.run(1)
-    assert web.rollout.waits == "it is paused"
+    assert (web.rollout.waits, web.stalled) == ("it is paused", None)
 
 
 def test_drift_does_not_depend_on_the_policy() -> None:
