@@ -21,10 +21,10 @@ def test_fleets_keep_serving(first: int) -> None:
 
 
 @pytest.mark.slow
-def test_large_fleets_keep_serving() -> None:
+@pytest.mark.parametrize("seed", one_in(100, range(100)))
+def test_large_fleets_keep_serving(seed: int) -> None:
     """Nor does one of a fleet with up to 200 VMs, whose large deletions need approvals."""
-    found = {seed: FleetLife(seed, largest=60).run() for seed in one_in(100, range(100))}
-    assert {seed: what for seed, what in found.items() if what} == {}
+    assert not FleetLife(seed, largest=60).run()
 
 
 @pytest.mark.slow
