@@ -14,7 +14,7 @@ from controller.core.disruption.budget import budget_of
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags
-from controller.core.model.availability import Answer
+from controller.core.model.availability import Answer, is_degraded_since_creation
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
@@ -59,15 +59,29 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         before = moved(counts, pool, target, origin)
         promise = _promises(context).broken_by_move(before, pool, origin, target)
         return refusal(context.topology, origin, promise, None) if promise else None
-    # A surplus VM that works is kept while this VM does not, so waiting for a scale-in would never end.
-    own = context.pools[member.name]
-    has_surplus = _total(_standing(context), own) > own.count
-    if has_surplus and context.health[member.name] is not Answer.YES:
-        return None
+    if _is_doubtful_in_surplus(context, member):
+        return kept_in_doubt(context, member, reason)
     return context.cached(
         (obstacle, pool, origin),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+def _is_doubtful_in_surplus(context: PlanningContext, member: Member) -> bool:
+    """Whether no scale-in will come first, because surplus VMs that work are kept while this one may not."""
+    pool = context.pools[member.name]
+    has_surplus = _total(_standing(context), pool) > pool.count
+    return has_surplus and context.health[member.name] is not Answer.YES
+
+
+def kept_in_doubt(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+    """Return that a VM which may work stays, because it would get no successor and its domain needs it."""
+    is_given_up = reason is Reason.ASKED or is_degraded_since_creation(member.instance, context.now)
+    is_kept = is_bound(context, member, reason) and _is_doubtful_in_surplus(context, member)
+    if is_given_up or not (is_kept and kept_promises.without_successor(context, member)):
+        return None
+    words = f"it may work, and its {context.topology.noun} needs a VM; repair or replace it"
+    return Blocked(Prevented.AVAILABILITY, words)
 
 
 def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:

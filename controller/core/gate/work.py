@@ -159,7 +159,9 @@ def _stays_down(context: PlanningContext, member: Member, candidate: Candidate |
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     is_outage = limits.is_meltdown(context.fleet, context.by_phase)
-    if is_outage or _is_unproven(context, member, candidate):
+    # A VM that counts for a promise must not also count as missing.
+    is_promised = candidate and promised_places.kept_in_doubt(context, member, candidate.reason)
+    if is_outage or is_promised or _is_unproven(context, member, candidate):
         return False
     return not (_may_recover(context, member) or depends_on_unknown_power(member.instance))
 

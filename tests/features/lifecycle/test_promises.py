@@ -10,9 +10,11 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.spec.values import Action
+from providers.base import Health
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit, TemplateOutcome
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -359,3 +361,18 @@ def test_broken_surplus_lowers_no_floor() -> None:
     web.edit("4.0.0")
     web.converge()
     assert min(request.serving for request in web.sent("delete")) == 3
+
+
+def test_silent_voter_keeps_its_zone() -> None:
+    """In a scale-in with a rollout, the only voter of a zone stays although it reports no health, and lowers no floor."""
+    web = Web(replicas=5, quorum={}, update=quick(0))
+    web.skip(2000)
+    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    set_health(web, alone, Health.UNKNOWN)
+    web.run(20)
+    web.edit(NEW, replicas=3)
+    web.run(30)
+    assert (alone in web.vms, len(web.vms), web.stalled) == (True, 4, "Availability")
+    web.ask(alone)
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
