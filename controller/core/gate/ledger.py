@@ -181,9 +181,8 @@ def _out_for_now(context: PlanningContext) -> set[str]:
     return {
         name
         for name, record in context.disruption_records.items()
-        if (record.has_no_traffic or record.acted_at) and not record.stays_drained
-        if not record.is_by_person and name not in context.unreached
-        if context.serving.get(name) is Answer.NO
-        if context.health[name] is Answer.YES
-        or (record.acted_at and context.health[name] is Answer.UNKNOWN)
+        if (record.has_no_traffic or record.acted_at) and name not in context.unreached
+        # A person's drain lasts, but the VM has its traffic until that has begun.
+        if record.is_provisional or not (record.is_by_person or record.stays_drained)
+        if context.serving.get(name) is Answer.NO and context.health[name] is not Answer.NO
     }

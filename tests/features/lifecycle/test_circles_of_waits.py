@@ -147,3 +147,15 @@ def test_scale_in_takes_a_drained_vm() -> None:
     web.edit(replicas=2)
     web.run(8)
     assert web.names("delete") == [vm(1)]
+
+
+def test_scale_in_awaits_a_requested_drain() -> None:
+    """A VM whose drain is only recorded still has traffic, so the floor keeps it until that has been stopped."""
+    web = RunningFleet(update=NO_SURGE)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: web.disruption_records and web.disruption_records[vm(1)].drained_at)
+    assert vm(1) in web.serving
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.edit(replicas=2)
+    web.run(8)
+    assert web.kinds(vm(1)) == ["drain", "delete"]
