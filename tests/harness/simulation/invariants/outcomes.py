@@ -161,7 +161,7 @@ class Situation:
 
 def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
     """Return a fleet without its remains: failed creations and evicted VMs that a lock or a hold keeps. Others take their places."""
-    held = now.held
+    held = now.held | protected_by(fleet, world.region.clock.now)
     remains = frozenset(
         name
         for name, vm in now.members.items()
