@@ -125,13 +125,13 @@ def running_vms(fleet: Fleet, observed: Observed, plan: Plan) -> Running:
     members = [member for member in observed.owned if member.name not in out]
     certain = [member for member in members if member.name not in not_available]
     # These are not missing: a broken hook or metric, or a missing power state, has a reason of its own.
-    doubted = {
-        name
-        for name, found in not_available.items()
+    unconfirmed = [
+        member
+        for member in members
+        if (found := not_available.get(member.name))
         if found.source in _OUTSIDE_SOURCES
-        or (found.source is AvailabilitySource.AZURE and found.is_unconfirmed and found.is_unknown)
-    }
-    unconfirmed = [member for member in members if member.name in doubted]
+        or (found.is_unconfirmed and member.instance.power_state is PowerState.UNKNOWN)
+    ]
     both = (*certain, *unconfirmed)
     by_pool = Counter([pools[member.name].name for member in both if member.name in pools])
     return Running(tuple(certain), tuple(unconfirmed), pools, by_pool)

@@ -15,7 +15,7 @@ from controller.core.model.tags import POOL
 from controller.core.plan import observe_context
 from controller.core.status.conditions import PassFacts, conditions_after
 from controller.spec.values import Action
-from providers.base import Extension, Failure, Health, ProvisioningState
+from providers.base import Extension, Failure, Health, PowerOperation, ProvisioningState
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.running_fleet import (
@@ -345,3 +345,15 @@ def test_unknown_vm_stops_no_other_pool(other_image: str) -> None:
     web.spec["pools"][1]["template"] = template(other_image)
     web.edit()
     web.until(lambda: web.images[OLD] == (2 if other_image == OLD else 0), 90)
+
+
+def test_starting_vm_is_not_ready() -> None:
+    """A fleet is not ready while Azure starts a VM that was down for longer than the progress deadline."""
+    web = RunningFleet(update=quick(), repair={"actions": ["Replace"], "graceMinutes": 10})
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.skip(60)
+    web.new_process()
+    web.run(12)
+    web.by_hand(vm(1), PowerOperation.START)
+    web.one_pass()
+    assert (web.last.status.ready, bool(web.last.status.mismatches)) == (2, True)
