@@ -43,6 +43,7 @@ from tests.harness.simulation.moments import (
     slot_number,
     version_in,
     with_fewest_vms,
+    with_latest_image,
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
@@ -181,11 +182,9 @@ class DisruptionChecker(InvariantChecker):
             self.began_to_work[name] = vms[name].created_at
             if ref == world.refs[0]:
                 self.images_that_worked.add(str(vms[name].image_version))
-        if world.options.traits.waves and ref == world.refs[0]:
-            self._note_untried_images(ref, vms)
         old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
         set_tags = self.tags_of(ref)
-        return Moment(
+        now = Moment(
             at=world.now,
             vms=vms,
             healthy=healthy,
@@ -197,15 +196,23 @@ class DisruptionChecker(InvariantChecker):
             roles=roles_of(vms.values(), set_tags),
             old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
         )
+        if world.options.traits.waves and ref == world.refs[0]:
+            self._note_untried_images(ref, now)
+        return now
 
-    def _note_untried_images(self, ref: ScaleSetRef, vms: Collection[str]) -> None:
-        """A first wave without rollouts, or with only adopted VMs, gets no edit. Later waves begin, and are not stopped again."""
-        fleet = self.world.spec_of(ref)
-        are_all_adopted = bool(vms) and self.adopted.issuperset(map(str.lower, vms))
-        if fleet and (
-            not fleet.update.is_given or (are_all_adopted and not fleet.replaces_adopted)
-        ):
-            self.images_not_tried |= {version_in(pool).image for pool in fleet.pools}
+    def _note_untried_images(self, ref: ScaleSetRef, now: Moment) -> None:
+        """A first wave tries no edit without rollouts, or in a pool without VMs of its own. Later waves begin, and are not stopped again."""
+        if (fleet := self.world.spec_of(ref)) is None:
+            return
+        fleet = with_most_vms(with_latest_image(fleet, self.world.events.latest_image), [now])
+        tried = set()
+        for pool in fleet.pools:
+            own = [name.lower() for name, vm in now.vms.items() if pool_of(fleet, vm) is pool]
+            is_empty = not (pool.replicas or (own and fleet.scale_in.deallocates))
+            is_adopted = own and self.adopted.issuperset(own) and not fleet.replaces_adopted
+            if fleet.update.is_given and not (is_empty or is_adopted):
+                tried.add(version_in(pool).image)
+        self.images_not_tried |= {version_in(pool).image for pool in fleet.pools} - tried
 
     def is_operated(self, vm: InstanceRecord) -> bool:
         """Whether a restart or the like that a controller has requested is in progress."""

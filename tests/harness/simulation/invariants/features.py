@@ -24,7 +24,6 @@ from tests.harness.simulation.moments import (
     version_of,
     with_fewest_vms,
     with_latest_image,
-    with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
 
@@ -189,10 +188,8 @@ def waves_keep_their_order(
     if earlier is None or not earlier.update.is_given or earlier.absent or truth.wiped:
         return
     earlier = with_latest_image(earlier, world.events.latest_image)
-    is_waiting = any(
-        version_in(pool).image == image and pool.replicas
-        for pool in with_most_vms(earlier, [truth.moment(earlier.ref)]).pools
-    )
+    is_waiting = any(version_in(pool).image == image for pool in earlier.pools)
+    truth.moment(earlier.ref)  # Notes which images the first wave tries by now.
     in_use = {version_of(vm).image for vm in moments[0].vms.values()}
     is_new = in_use and image not in in_use
     if is_waiting and is_new and image not in truth.images_that_worked | truth.images_not_tried:
