@@ -125,7 +125,7 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     topology, counts = context.topology, _standing(context)
     pool, origin = context.pools[member.name], topology.domain_of(member)
     if _total(counts, pool) > pool.count:
-        return kept_promises.without_successor(context, member)
+        return kept_promises.without_successor(context, member) or _uneven_surplus(context, member)
     offers = _offers(context, pool)
     if origin in topology.eligible and not offers.refusal_in(topology.place_of(origin)):
         return None
@@ -140,6 +140,17 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     if not (broken and broken[0] and all(broken)):
         return None
     return refusal(topology, origin, broken[0], offers.refusal_in(topology.place_of(origin)))
+
+
+def _uneven_surplus(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a scale-in chooses the surplus VMs. Replacements would get no successors, and take several from one domain."""
+    pool, counts = context.pools[member.name], _standing(context)
+    together = min(_total(counts, pool) - pool.count, budget_of(context.fleet, pool).total)
+    without = counts - Counter({_place(context, member): together})
+    promise = _promises(context).broken_by(counts, without, pool.name)
+    return (
+        Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {promise}") if promise else None
+    )
 
 
 def _offers(context: PlanningContext, pool: Pool) -> PoolOfferings:

@@ -95,8 +95,11 @@ class Promises:
         """Name the promise that gets worse if a VM in ``origin`` is replaced by one in ``target``; None if none does."""
         if target in self._homes(counts, pool, origin):
             return None
-        before = dict(self._shortfalls(counts, pool))
-        after = self._shortfalls(moved(counts, pool, origin, target), pool)
+        return self.broken_by(counts, moved(counts, pool, origin, target), pool)
+
+    def broken_by(self, counts: Counts, changed: Counts, pool: str) -> str | None:
+        """Name the promise that is worse after a change of a pool; None if none is."""
+        before, after = dict(self._shortfalls(counts, pool)), self._shortfalls(changed, pool)
         return next((name for name, lacking in after if lacking > max(0, before[name])), None)
 
     def _homes(self, counts: Counts, pool: str, origin: str) -> list[str]:

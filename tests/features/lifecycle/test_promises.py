@@ -216,6 +216,17 @@ def test_scale_in_moves_only_needed_vms() -> None:
     assert (sorted(web.zones.values()), len(web.sent("create"))) == ([1, 2, 2], 1)
 
 
+def test_lower_count_empties_no_zone() -> None:
+    """If the count falls while VMs wait for successors that a full zone cannot get, the VMs that go leave the zones even."""
+    web = Web(replicas=6, update=quick(maxSurge="100%", steps=[]))
+    web.fill("1", "2", "3")
+    web.edit(NEW)
+    web.until(lambda: len(web.disruption_records) > 1)
+    web.edit(replicas=3)
+    web.until(lambda: len(web.serving) == 3, 20)
+    assert Counter(web.vms[name].zone for name in web.serving) == Counter("123")
+
+
 def test_scale_in_waits_for_a_restart() -> None:
     """The only VM of a zone is not deleted for being in the middle of a restart."""
     web = Web(replicas=4)
