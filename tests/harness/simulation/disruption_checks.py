@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.disruption_records import parse_records
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
-from controller.core.model.spot_notices import NoticeType
 from controller.core.rollout.progress import parse_progress, word
 from controller.spec.values import Action
 from providers.base import (
@@ -267,7 +266,7 @@ class DisruptionChecker(InvariantChecker):
         is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
         worked = {vm for vm in self.began_to_work if vm.startswith(f"{name}-")}
         vanished = worked - now.vms.keys() - self.deletions_requested
-        is_evicted = any(kind is NoticeType.PREEMPT for _, kind in self.world.notices.sent)
+        is_evicted = bool(self.world.notices.sent)
         has_lost_vms = self._broke or self._changed_by_others or vanished or is_evicted
         is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
         succeeded = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
