@@ -63,6 +63,7 @@ class Notices:
             is_managed = service.store.fleet(fleet.ref.id.lower()) is not None
             if is_managed and self._inboxes[process].add(fleet, vm.unique_id, kind):
                 service.daemon.queue.add(fleet.ref.id.lower(), Urgency.CHANGE)
+                world.rates.notice_arrived(process, fleet.ref)
 
     def _evict(self, name: str) -> None:
         events.apply(self._world.region.world, Eviction(0, instance=name), self._world.now)

@@ -52,7 +52,7 @@ class _Fleet:
     began_at: float = 0.0
     ended_at: float | None = None
     last_end: float = 0.0
-    claimed_at: float = -1.0
+    woken_at: float = -1.0
 
 
 class Rates:
@@ -81,7 +81,11 @@ class Rates:
         """A process has claimed fleets or handed them over. Each gets a pass at once, also a failing one."""
         for (who, _), one in self._fleets.items():
             if who is process:
-                one.claimed_at = self._world.now
+                one.woken_at = self._world.now
+
+    def notice_arrived(self, process: Process, ref: ScaleSetRef) -> None:
+        """A process has got a new eviction notice, which cannot wait for the end of a backoff."""
+        self._fleets[process, ref.name].woken_at = self._world.now
 
     def sending(self, process: Process, ref: ScaleSetRef | None, what: str) -> None:
         """A process sends a request."""
@@ -188,7 +192,7 @@ class Rates:
         """I13: after consecutive failed passes, the next pass waits 2, 4, 8 … seconds, up to five minutes."""
         if one.failures == 0 or one.ended_at is None:
             return
-        if one.claimed_at >= one.began_at or self._may_have_read_edit(process, one.began_at):
+        if one.woken_at >= one.began_at or self._may_have_read_edit(process, one.began_at):
             return
         pause, now = min(2.0**one.failures, LONGEST_BACKOFF_SECONDS), self._world.now
         if now - one.ended_at < pause - _RECEIVED_SECONDS:
