@@ -144,6 +144,8 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
 
 def _uneven_surplus(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that a scale-in chooses the surplus VMs. Replacements would get no successors, and take several from one domain."""
+    if context.fleet.identity:
+        return None  # A slot gets its next VM in the same domain, however many other slots are surplus.
     pool, counts = context.pools[member.name], _standing(context)
     together = min(_total(counts, pool) - pool.count, budget_of(context.fleet, pool).total)
     without = counts - Counter({_place(context, member): together})

@@ -387,3 +387,12 @@ def test_silent_voter_keeps_its_zone() -> None:
     web.ask(alone)
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_surplus_slot_stops_no_rollout() -> None:
+    """While a hold keeps the VM of a surplus slot, the other slots get the new template."""
+    web = Web(replicas=4, identity={}, update=quick(0))
+    web.missing = 1
+    web.hold(vm(4))
+    web.edit(NEW, replicas=3)
+    web.until(lambda: web.images == {NEW: 3, OLD: 1}, 20)
