@@ -62,8 +62,9 @@ def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | 
         return None
     rules, override = pool.autoscale, entry.state.override
     if rules is None:
-        # Those of the fullest zone are spare.
-        spare = -(-entry.count // max(1, len(set(fleet.placement.zones)))) if pool.spare else 0
+        # Those of the fullest zone are spare, if any are in another one.
+        fullest = -(-entry.count // max(1, len(set(fleet.placement.zones))))
+        spare = fullest if pool.spare and fullest < entry.count else 0
         return WantedCount(pool.replicas - pool.spare, entry.highest, entry.count - spare, spare)
     count = min(entry.count, rules.max_replicas)
     left = min(max(entry.highest, count + rules.warm_members), rules.max_replicas)

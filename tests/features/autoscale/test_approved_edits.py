@@ -148,6 +148,17 @@ def test_override_gets_spare_vms() -> None:
     assert "adds 2 VMs to 4 replicas" in web.said
 
 
+def test_only_vm_is_not_spare() -> None:
+    """If `spare: Zone` is added during an override to one VM, that VM is the replica."""
+    web = Spare(replicas=3)
+    web.scale(1)
+    web.reach(1)
+    web.edit(replicas=2, spare="Zone")
+    web.one_pass()
+    wanted = web.plan.counts[""]
+    assert (wanted.override, wanted.spare) == (1, 0)
+
+
 @pytest.mark.parametrize("is_minimum", [False, True])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_edit_during_an_override(*, is_minimum: bool, restarts: bool) -> None:
