@@ -185,6 +185,7 @@ class InvariantChecker(GroundTruth):
         self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
             self.last_creation = self.world.now
+            change.wanted = self.wanted(process, change.intent.fleet)
             sent = self.creations_sent.setdefault(change.ref.id, [])
             sent.append(
                 (self.world.now, change, self.allowed(process, change, change.intent.fleet))

@@ -20,7 +20,8 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
 
     VMs that were requested for a deleted scale set and arrive in a new one of the same name do not count, nor do failed
     creations and evicted VMs, which can be replaced before they are deleted, nor VMs that people have added or started
-    again, nor one whose name was requested for two pools (docs/concepts/leases.md, "Late requests").
+    again, nor one whose name was requested for two pools (docs/concepts/leases.md, "Late requests"). VMs with the former name of a
+    pool count only as far as it has places for them: the others are kept for an approval.
     """
     recent = truth.world.now - LATE_REQUEST.total_seconds()
     sent = [one for one in truth.creations_sent.get(change.ref.id, []) if one[0] >= recent]
@@ -32,14 +33,20 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
     }
     pools_of = Counter(name for name, _ in asked_for)
     peers = truth.peers(change.ref, change.names[0])
-    active = sum(
-        not is_off(one)
+    counted = [
+        one
+        for one in peers
+        if not is_off(one)
         and pools_of[one.name] <= 1
         and one.name.lower() not in truth.ignored_deletions
         and one.name.lower() not in truth.by_people
         and truth.is_of_this_set(one.name.lower())
-        for one in peers
-    )
+    ]
+    own = [
+        vm.name for vm in counted if vm.tags.get(tags.POOL) == change.request.tags.get(tags.POOL)
+    ]
+    places = max(0, change.wanted.get(pool, 0) - len(set(own) - set(change.names)))
+    active = min(len(counted), len(own) + places)
     if wanted is not None and active > wanted:
         truth.world.report(
             "I1", f"{change.names[0]} is VM {active} of {change.ref.name}: {wanted} wanted"
