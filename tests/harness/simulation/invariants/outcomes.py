@@ -395,7 +395,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     is_short = any(len(it.members_of(pool)) < fewest for pool, fewest, _ in it.ranges)
     rollouts = [progress for pool in it.fleet.pools if (progress := it.now.rollout(pool))]
     happened, left = it.world.events.happened, it.left_by_people | it.protected
-    unfinished = it.outdated | (it.now.members.keys() - it.now.proven)
+    unfinished = (it.outdated - _between_versions(it)) | (it.now.members.keys() - it.now.proven)
     for report in () if is_short else reports:
         assert report.plan is not None
         if condition(report, "Ready").status is ConditionStatus.TRUE and any(differences(it)):
@@ -415,6 +415,17 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
         if is_forgotten and condition(report, "Ready").reason == "Outdated":
             return "Outdated"
     return ""
+
+
+def _between_versions(it: Situation) -> set[str]:
+    """Return the VMs with the version of a followed image that is being rolled out. A later one follows when that has ended."""
+    return {
+        name
+        for pool in it.fleet.pools
+        if (found := it.now.rollout(pool)) and found.is_followed and found.state is State.ROLLING
+        for name, vm in it.members_of(pool).items()
+        if version_of(vm) == replace(version_in(pool), image=found.image)
+    }
 
 
 def waits_for_wave(reports: Iterable[PassReport]) -> bool:
