@@ -123,6 +123,10 @@ class StoryChecks:
         """The history of the specs, which is the same for all hosts."""
         return self
 
+    def specs_of(self, ref: ScaleSetRef) -> list[Fleet]:
+        """Return the specs of a scale set for which changes were sent."""
+        return [one for one in self._known.values() if one.ref == ref]
+
     def hold_is_over(self, _host: str, fleet: Fleet) -> bool:
         """Whether the spec has asked for the deletion of the fleet for its whole hold time."""
         hold_is_over = self.now - self._env.spec_changed_at[fleet.ref.id.lower()]
