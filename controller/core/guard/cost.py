@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.cost.record import parse_record
+from controller.core.guard.disruption import read_records
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Prevented, Reason
@@ -45,6 +46,9 @@ def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[st
     staying = (vm for vm in observed.owned if vm.name not in victims)
     taken = {name for vm in staying for name in places_of(vm)}
     named = {name.lower() for name in fleet.scale_in.remove}
+    if any(pool.autoscale and pool.autoscale.warm_members for pool in fleet.pools):
+        # A VM that is being drained for a warm pool does not return if the limit has no room for it.
+        victims -= {name for name, text in read_records(observed).items() if text.startswith("i@")}
     return [
         vm.name
         for vm in observed.owned

@@ -236,6 +236,18 @@ def test_warm_vms() -> None:
     assert "CostLimit" in web.waits
 
 
+def test_new_warm_vm_stays_no_member() -> None:
+    """A new warm VM that is being drained is deallocated, although the load needs it, if the limit has no room for it."""
+    web = ScalingFleet(2, autoscale=autoscale(), drain={"timeoutMinutes": 3})
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(autoscale=autoscale(warm={"members": 1}), limits={"maxHourlyCost": 3})
+    web.until(lambda: web.disruption_records)
+    web.missing = 1
+    web.edit(autoscale=autoscale(3, warm={"members": 1}), limits={"maxHourlyCost": 2})
+    web.run(10)
+    assert (len(web.serving), web.deallocated) == (2, {vm(3)})
+
+
 def test_spot_fallback() -> None:
     """An evicted Spot VM is not replaced by a Regular one that exceeds the limit."""
     web = PricedFleet(1, spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
