@@ -208,7 +208,10 @@ def learn_from_failures(memory: Memory, observed: Observed, now: datetime) -> Me
     Evictions stay: if that VM is evicted early, too, it is the next failure in a row.
     """
     known = remember(memory, (), now)
-    for member in observed.abnormal:
+    # A warm VM that is off was not evicted, but its creation can fail like any other.
+    never_ran = {Phase.FAILED_CREATE, Phase.HUNG}
+    warm = (vm for vm in observed.warm if classify(vm.instance, now) in never_ran)
+    for member in (*observed.abnormal, *warm):
         failed = _failed_creation(member, now)
         if failed is not None:
             known = learn(known, failed, now)
@@ -318,7 +321,7 @@ def _is_available_again(one: UnavailableOffering, observed: Observed) -> bool:
 
 def _trials(one: UnavailableOffering, observed: Observed) -> Iterator[Member]:
     """Yield the VMs that were requested after the end of a refusal, including VMs of unknown age."""
-    for member in observed.owned:
+    for member in observed.managed:
         found = member.instance
         recent = found.created_at is None or found.created_at >= one.until - _CLOCK_SKEW
         if recent and covers(one, observed.catalog, member):

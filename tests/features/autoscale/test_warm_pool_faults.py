@@ -152,3 +152,14 @@ def test_kept_while_creations_are_suspended() -> None:
     )
     web.run(5)
     assert web.sent("delete") == []
+
+
+def test_failed_warm_creation_is_remembered() -> None:
+    """The first pass that sees the failed creation of a warm VM remembers the refusal, like that of any other VM."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3))
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(autoscale=rules())
+    web.until(lambda: web.sent("create"))
+    web.run(1)
+    refused = {refusal.zone for refusal in web.last.memory.half_open}
+    assert refused == {request.zone for request in web.sent("create")[:2]}
