@@ -131,7 +131,7 @@ def _availability(
             _is_lacking(fleet, one, now) for one in observed.owned if one.pool not in growing
         )
         few = max(1, fleet.count // 20)
-        needed = max(1, needed - min(lacking, few) - few)
+        needed = max(min(1, needed), needed - min(lacking, few) - few)
     least = min(len(running), needed)
     if running & victims and fleet.count and left < least:
         yield f"only {left} running VMs would be left; {fleet.count} are desired"

@@ -223,6 +223,20 @@ def test_returning_demand_stays_within_the_limit() -> None:
     web.until(lambda: web.serving_by_pool()["b"] == len(web.vms) - 1 == 3, 30)
 
 
+def test_last_surplus_vm_frees_its_money() -> None:
+    """A pool whose count falls to 0 loses the only VM of the fleet, and another pool then gets its money."""
+    spec = pools(a=1, b=0)
+    web = ScalingFleet(**spec)
+    web.services, web.missing = replace(web.services, prices=PRICES), 1
+    web.edit(limits={"maxHourlyCost": 1})
+    web.one_pass()
+    web.scale(0)
+    spec["pools"][1]["replicas"] = 1
+    web.edit(**spec)
+    web.converge(15)
+    assert [request.kind for request in web.sent("create", "delete")] == ["delete", "create"]
+
+
 def test_warm_vms() -> None:
     """Autoscaling starts only as many warm VMs as the limit allows."""
     web = ScalingFleet(2, autoscale=autoscale(warm={"members": 3}))
