@@ -330,6 +330,8 @@ class DisruptionChecker(InvariantChecker):
         fleet = with_most_vms(fleet, moments)
         reason = change.intent.reasons[change.names[0]] if change.intent else ""
         is_beside = reason in _BESIDE_POOL
+        # The migration has all of ``maxUnavailable``: docs/guides/migration.md, "How it proceeds".
+        is_migrating = bool(fleet.migration and moments[0].old_vms)
         for pool in fleet.pools:
             own = [
                 (at, vm) for at in moments for vm in at.vms.values() if pool_of(fleet, vm) is pool
@@ -345,7 +347,7 @@ class DisruptionChecker(InvariantChecker):
             }
             # A slot that is wanted gets its VM also while the scale-in of higher ones has to wait.
             beside |= {vm.name for _, vm in own if slot_number(vm) > pool.replicas}
-            surge = min(len(marked), limits_of(fleet, pool).surge)
+            surge = min(len(marked), max(is_migrating, limits_of(fleet, pool).surge))
             # VMs for the same purpose may be requested at the same time.
             more = len(beside) + is_beside * max(2, pool.replicas)
             if reason == "ScaleIn":
