@@ -144,14 +144,13 @@ def leaks(text: str, where: str) -> list[str]:
 
 
 def in_files(folder: Path) -> list[str]:
-    """Return the secrets in all files that commands have written, except the last valid specs and the stored templates."""
+    """Return the secrets in all files that commands have written."""
     own = {"specs", "broken"}
     return [
         leak
         for file in folder.rglob("*")
         if file.is_file()
         and file.relative_to(folder).parts[0] not in own
-        and file.parent.name != "templates"
         and file.name not in {"region.json", "sources.json", "c.yaml"}
         for leak in leaks(file.read_text(errors="replace"), file.name)
     ]

@@ -10,7 +10,6 @@ from controller.core.disruption import disruption_records
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles
-from controller.core.model.manager import MAX_CLOCK_SKEW
 from controller.core.model.serials import member_name
 from controller.core.model.tags import ROLE
 from controller.core.placement.network_preflight import backend_pools_in
@@ -87,19 +86,12 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:
-    """Whether to read the stored templates: once, and again while the scale set or a new VM refers to one that this process lacks."""
+    """Whether to read the stored templates: once, and again while the scale set refers to one that this process lacks."""
     if memory.versions is None or memory.versions_read_at is None:
         return True
     is_recent = abs(observed.observed_at - memory.versions_read_at) < STORE_RETRY_INTERVAL
-    # Another process may have created a VM since, from an edit that this one has never seen.
-    has_new_vm = any(
-        member.instance.created_at + MAX_CLOCK_SKEW > memory.versions_read_at
-        for member in versions.not_set_up(observed)
-        if member.instance.created_at
-        if versions.find_template(memory.versions, member.fingerprint) is None
-    )
     return not is_recent and (
-        bool(memory.store_error) or has_new_vm or versions.lacks_version(observed, memory.versions)
+        bool(memory.store_error) or versions.lacks_version(observed, memory.versions)
     )
 
 

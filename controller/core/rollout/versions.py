@@ -144,11 +144,6 @@ def still_needed(fleet: Fleet, observed: Observed) -> tuple[PoolVersion, ...]:
     )
 
 
-def not_set_up(observed: Observed) -> list[Member]:
-    """Return the VMs that may still need the extensions of their template."""
-    return [member for member in observed.managed if not (member.set_up or member.adopted)]
-
-
 def lacks_version(observed: Observed, versions: tuple[PoolVersion, ...]) -> bool:
     """Whether the scale set refers to a template that is not among these."""
     entries = read_progress(observed).values()

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from controller.engine.observe.observation import FleetObservation
     from controller.engine.pass_context import PassContext
     from controller.engine.services import TemplateStore
-    from controller.spec.values import Fleet, PoolVersion
+    from controller.spec.values import Fleet
 
 
 def _has_rollouts(fleet: Fleet, observed: Observed, plan: Plan | None = None) -> bool:
@@ -29,24 +29,16 @@ def _has_rollouts(fleet: Fleet, observed: Observed, plan: Plan | None = None) ->
     return fleet.update.rolling or (bool(read_progress(observed)) and not is_dropped)
 
 
-def _has_extensions(fleet: Fleet) -> bool:
-    return any(map(template_extensions, fleet.pools))
-
-
-def _to_keep(fleet: Fleet, observed: Observed, plan: Plan | None = None) -> tuple[PoolVersion, ...]:
-    """Return the templates for rollbacks, and for the extensions of new VMs. They may contain secrets, so no others are kept."""
-    serials = observed.serials
-    is_creating = (plan and plan.creates) or (serials is not None and serials.floor < serials.next)
-    sets_up = _has_extensions(fleet) and (is_creating or versions.not_set_up(observed))
-    is_needed = sets_up or _has_rollouts(fleet, observed, plan)
-    return versions.still_needed(fleet, observed) if is_needed else ()
-
-
 async def read_templates(context: PassContext, observation: FleetObservation) -> FleetObservation:
-    """Add the templates that this process remembers and that are stored to an observation."""
+    """Add the templates that this process remembers and that are stored to an observation.
+
+    A new VM gets the extensions of its own template, also after an edit. Templates may contain secrets, so without rollouts they
+    are only remembered.
+    """
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
-    store = context.services.templates
-    if not (_has_rollouts(fleet, observed) or _has_extensions(fleet)):
+    has_rollouts = _has_rollouts(fleet, observed)
+    store = context.services.templates if has_rollouts else None
+    if not (has_rollouts or any(map(template_extensions, fleet.pools))):
         if memory.versions is None:
             return observation
         return replace(observation, memory=replace(memory, versions=None))
@@ -60,7 +52,7 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     observed = versions.with_versions(observed, known)
     if error != observed.versions_error:
         observed = replace(observed, versions_error=error)
-    memory = replace(memory, versions=_to_keep(fleet, observed))
+    memory = replace(memory, versions=versions.still_needed(fleet, observed))
     return replace(observation, observed=observed, memory=memory)
 
 
@@ -85,7 +77,7 @@ async def save_templates(
     """Store the templates that are still needed, before any VM is created from one. Those of a deleted fleet are deleted."""
     if store is None or plan.is_managed_elsewhere:
         return memory
-    needed = _to_keep(fleet, observed, plan)
+    needed = versions.still_needed(fleet, observed) if _has_rollouts(fleet, observed, plan) else ()
     are_left_over = not needed and (plan.rollout == "" or memory.stored_versions)
     if are_left_over or any(isinstance(step, DeleteSet) for step in plan.steps):
         with suppress(ProviderError):

@@ -75,19 +75,16 @@ def test_scale_in_keeps_the_earlier_template() -> None:
     assert (web.names("delete"), web.images) == ([vm(4)], {OLD: 2})
 
 
-@pytest.mark.parametrize("process", ["new", "standby"])
-def test_edit_before_the_extensions(process: str) -> None:
-    """Without ``update``, another process gives a VM the extensions of its earlier template, which is stored only until then."""
+def test_edit_before_the_extensions() -> None:
+    """Without ``update``, a VM gets the extensions of its earlier template, which is never stored."""
     web = RunningFleet(replicas=1)
     web.run(2)
-    other = web.memory if process == "standby" else None
     web.edit(NEW, replicas=2)
     web.until(lambda: web.sent("create"))
+    assert not any(web.services.templates.versions.values())
     web.edit("3.0.0")
-    web.memory = other
     web.run(15)
     assert web.names("install") == [vm(2)]
-    assert not any(web.services.templates.versions.values())
 
 
 @pytest.mark.parametrize("health", [{}, {"health": None}])
