@@ -73,4 +73,5 @@ def test_remedy_runs_behind_a_proxy(tmp_path: Path) -> None:
 
     with daemon(host.folder, "specs", *options) as running, running_chromium() as chromium:
         url = running.url()
+        running.event("pass")
         chromium.run(asyncio.wait_for(follow(), 120))

@@ -134,10 +134,11 @@ def test_successor_and_substitute(drain: dict[str, int] | None, replicas: int) -
 def test_withdrawn_replacement() -> None:
     """A substitute that has taken the place of another VM is deleted if the replacement of that VM is withdrawn."""
     web = ShortFleet(repair=GROW, drain={"timeoutMinutes": 5})
-    lost = web.with_substitute(6)
+    web.with_substitute(6)
     web.edit(replicas=3)
     web.until(lambda: web.sent("drain"), 15)
-    web.ask(other := max(web.original - {lost}))
+    other = next(name for name in web.original if web.vms[name].zone == web.vms[vm(4)].zone)
+    web.ask(other)
     web.until(lambda: other in web.names("drain"), 10)
     web.edit(replicas=6)
     web.run(2)
