@@ -29,11 +29,18 @@ def _has_rollouts(fleet: Fleet, observed: Observed, plan: Plan | None = None) ->
     return fleet.update.rolling or (bool(read_progress(observed)) and not is_dropped)
 
 
+def _has_new_vms(observed: Observed) -> bool:
+    """Whether a VM, or one whose creation is open, may still need the extensions of its template."""
+    serials = observed.serials
+    is_creating = serials is not None and serials.floor < serials.next
+    return is_creating or not all(vm.set_up or vm.adopted for vm in observed.managed)
+
+
 async def read_templates(context: PassContext, observation: FleetObservation) -> FleetObservation:
     """Add the templates that this process remembers and that are stored to an observation.
 
     A new VM gets the extensions of its own template, also after an edit. Templates may contain secrets, so without rollouts they
-    are only remembered.
+    are only remembered, and only while VMs are new.
     """
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     has_rollouts = _has_rollouts(fleet, observed)
@@ -52,7 +59,8 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     observed = versions.with_versions(observed, known)
     if error != observed.versions_error:
         observed = replace(observed, versions_error=error)
-    memory = replace(memory, versions=versions.still_needed(fleet, observed))
+    is_needed = has_rollouts or _has_new_vms(observed)
+    memory = replace(memory, versions=versions.still_needed(fleet, observed) if is_needed else ())
     return replace(observation, observed=observed, memory=memory)
 
 
@@ -75,6 +83,9 @@ async def save_templates(
     fleet: Fleet, store: TemplateStore | None, observed: Observed, plan: Plan, memory: Memory
 ) -> Memory:
     """Store the templates that are still needed, before any VM is created from one. Those of a deleted fleet are deleted."""
+    if plan.creates and memory.versions == ():
+        # The first new VM of a fleet without rollouts: its template is remembered from now on.
+        memory = replace(memory, versions=versions.still_needed(fleet, observed))
     if store is None or plan.is_managed_elsewhere:
         return memory
     needed = versions.still_needed(fleet, observed) if _has_rollouts(fleet, observed, plan) else ()

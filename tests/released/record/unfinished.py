@@ -39,7 +39,7 @@ def drain(work: Work) -> None:
     _reconcile_until(work, request.exists)
     request.unlink()
     work.wait(120)
-    assert re.fullmatch(r"\d+i@\w+", _tag(work, "leaving"))
+    assert re.fullmatch(r"\d+i@\w+( <\d+)?", _tag(work, "leaving"))
     assert _states(work) == ["Running"] * 3
 
 
